@@ -44,7 +44,12 @@ function createRollback(settings: object = {}, dataPlaneDownAt = -Infinity) {
     ({ kind, severity, summary }) => alerts.push({ kind, severity, summary }),
   );
   const append = jest.fn();
-  const rollback = new AutoRollback(observerDouble, { now: () => NOW, log: () => undefined }, pages, { append });
+  const rollback = new AutoRollback(
+    observerDouble,
+    { now: () => NOW, steadyNow: () => NOW, log: () => undefined },
+    pages,
+    { append },
+  );
   return {
     rollback,
     alerts,

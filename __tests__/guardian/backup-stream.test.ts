@@ -26,7 +26,12 @@ beforeEach(async () => {
   const client = new NomadClient({ address: server.url, token: "nomad-token" }, "gvfx");
   variables = new BackupStatusCache([SETTINGS.variable], client, () => undefined);
   ({ pages } = new PageRecorder(clock, ({ severity }) => alerts.push([now, severity])));
-  watch = new BackupStreamMonitor({ ...SETTINGS, backupVariable: "" }, variables, clock, pages);
+  watch = new BackupStreamMonitor(
+    { ...SETTINGS, backupVariable: "" },
+    variables,
+    { now: clock, steadyNow: clock },
+    pages,
+  );
 });
 afterEach(() => server.close());
 

@@ -34,7 +34,12 @@ describe("backup monitoring", () => {
       () => now,
       ({ severity, summary, ...facts }) => alerts.push({ severity, summary, facts }),
     );
-    const monitor = new BackupMonitor({ ...SETTINGS, ...settings, namespace: "staging" }, variables, () => now, pages);
+    const monitor = new BackupMonitor(
+      { ...SETTINGS, ...settings, namespace: "staging" },
+      variables,
+      { now: () => now, steadyNow: () => now },
+      pages,
+    );
     const check = () => variables.refresh().then(() => (monitor.report(), pages.remind()));
     return { check, pages, gauges: () => monitor.gauges() };
   }
@@ -122,6 +127,8 @@ describe("backup monitoring", () => {
     backup({
       recoveryPoint: at(0),
       lastSuccess: at(0),
+      node: "server-1",
+      dataNode: "server-1",
       warning: "the run was on the data node, because server-2 is unavailable",
     });
     await checkAtMinute(1, monitor);

@@ -40,7 +40,7 @@ function createGuardian(paused = false, earlierRuns = {}) {
     const monitor = new AppBatchJobMonitor(
       { [JOB]: { severity: "critical", paused } },
       nomadDouble as never,
-      { now: () => now, log() {} },
+      { now: () => now, steadyNow: () => now, log() {} },
       recorder.restart(),
       recorder.memory,
     );

@@ -1,6 +1,6 @@
 import {
   findFailedIngestionRunIds,
-  hasFreshMarketData,
+  MarketDataFreshness,
   findUnresolvedRetryQueueItemIds,
   type IngestionRun,
 } from "../../runtime/guardian/ingestion-runs";
@@ -85,8 +85,9 @@ test("market data is fresh only if an enabled live source was seen within the st
     ...more,
   });
   const book = row(ago(61), { source_type: "bingx_orderbook", freshness_threshold_seconds: 60 });
-  expect(hasFreshMarketData([book, row(ago(60))], NOW)).toBe(true);
-  expect(hasFreshMarketData([row(ago(120))], NOW)).toBe(true);
+  const isFresh = (rows: unknown) => new MarketDataFreshness({ now: () => NOW, steadyNow: () => NOW }).check(rows);
+  expect(isFresh([book, row(ago(60))])).toBe(true);
+  expect(isFresh([row(ago(120))])).toBe(true);
   for (const rows of [
     [row(ago(121))],
     [book, row(ago(61))],
@@ -102,5 +103,5 @@ test("market data is fresh only if an enabled live source was seen within the st
     {},
     undefined,
   ])
-    expect(hasFreshMarketData(rows, NOW)).toBe(false);
+    expect(isFresh(rows)).toBe(false);
 });

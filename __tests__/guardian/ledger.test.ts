@@ -24,7 +24,7 @@ async function ledger(answer = variables.answer as Parameters<typeof double>[0])
   return new CutoverLedgerWriter(
     { folder: FOLDER, namespace: "gvfx", writer: "0123abcd" },
     { address: nomad.url, token: TOKENS.NOMAD_TOKEN },
-    { now: clock, log: (_level, message) => void logged.push(message) },
+    { now: clock, steadyNow: clock, log: (_level, message) => void logged.push(message) },
   );
 }
 
@@ -111,7 +111,7 @@ test("the ledger writer uses Nomad's Task API Unix socket if both a socket and a
   const book = new CutoverLedgerWriter(
     { folder: FOLDER, namespace: "gvfx", writer: "w" },
     { socketPath: join(folder, "api.sock"), address: "http://127.0.0.1:9", token: "t" },
-    { now: clock, log: (_level, message) => void logged.push(message) },
+    { now: clock, steadyNow: clock, log: (_level, message) => void logged.push(message) },
   );
   book.append("start", {});
   await book.backlog.flush();

@@ -60,6 +60,7 @@ test("a pair that the exchange has paused pages once, even across a worker resta
       updateMarketDataAlerts(pages, {
         owner: "nomad",
         now,
+        uptimeMs: now - startedAt,
         report: { startedAt, missing: [], isPaused: false, exchangeFaults },
       });
       const feeds = stale.map((pair) => ({ key: `ticker:${pair}`, severity: "critical", summary: pair }) as const);

@@ -96,7 +96,11 @@ test("the duplicate-worker sample counts interleaved monitor runs, ignores overl
     runTimeoutMs: 0,
     lookBackMs: 0,
   };
-  const sources = new RollbackTriggerSampler({ ...settings, monitorIntervalMs: 60_000 }, { apiToken: "t" }, () => now);
+  const sources = new RollbackTriggerSampler(
+    { ...settings, monitorIntervalMs: 60_000 },
+    { apiToken: "t" },
+    { now: () => now, steadyNow: () => now },
+  );
   const sample = async () => {
     await sources.probeApi();
     const { duplicates } = await sources.readIngestion({ duplicates: WINDOW_MS, failures: WINDOW_MS }, true);

@@ -29,7 +29,7 @@ function start(node: string = "server-1"): MonitoringGapMonitor {
       readStoredState: () => (isNomadUp ? Promise.resolve(stored) : Promise.reject(new Error("no leader"))),
       findDowntimeEnd: () => downtimeUntil,
     },
-    { now, log: () => undefined },
+    { now, steadyNow: now, log: () => undefined },
     {
       notify: ({ facts, ...message }) => void alerts.push({ ...message, ...facts }),
       listOpenKeys: () => paged,
@@ -248,7 +248,11 @@ test("status --since reads a monitoring gap warning from the guardian's ledger i
   );
   try {
     const settings = { folder: GUARDIAN_LEDGER_PATH_PREFIX, namespace: "gvfx", writer: "a" };
-    const ledger = new CutoverLedgerWriter(settings, { address: nomad.url, token: "" }, { now, log: () => undefined });
+    const ledger = new CutoverLedgerWriter(
+      settings,
+      { address: nomad.url, token: "" },
+      { now, steadyNow: now, log: () => undefined },
+    );
     ledger.append(alerts[0].kind, alerts[0]);
     await ledger.backlog.flush();
     const connection = { env: {}, nomad: () => ({ addresses: [nomad.url], namespace: "gvfx", token: "" }) };

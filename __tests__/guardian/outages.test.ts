@@ -34,11 +34,11 @@ function startGuardian() {
   observer = new HealthObserver(
     { namespace: "gvfx", keys: KEYS, sources, outages: { ...SETTINGS, endpoints } } as never,
     { nomad: access, apiToken: "" } as never,
-    () => now,
+    { now: () => now, steadyNow: () => now },
     new CutoverSwitches(access, KEYS),
-    new ProcedureClaimTracker(() => now),
+    new ProcedureClaimTracker({ now: () => now, steadyNow: () => now }),
   );
-  const runtime = { now: () => now, log: () => undefined };
+  const runtime = { now: () => now, steadyNow: () => now, log: () => undefined };
   const [pages, { memory }] = [recorder.restart(), recorder];
   const haltSettings = { api: server.url, apiToken: "", key: KEYS.tradingHalt, idleIntervalMs: 0 };
   tradingHalt = new TradingHaltEnforcer(haltSettings, observer.switches, runtime, pages, memory);
@@ -340,13 +340,15 @@ test.each([
   [[{ ...CLAIM, kind: "restore", beat: null }], true],
   ["20260101T120000Z on laptop", true],
 ])("given the operation locks %j in Consul, an automatic rollback is blocked = %s", (value, forbidden) => {
-  const claims = new ProcedureClaimTracker(() => now);
+  const claims = new ProcedureClaimTracker({ now: () => now, steadyNow: () => now });
   claims.update(typeof value === "string" ? value : JSON.stringify(value));
   expect(claims.findConflict() !== undefined).toBe(forbidden);
 });
 
 test("API errors during a data-plane outage require no rollback, but errors well after its end do", async () => {
-  const rollback = new AutoRollback(observer, { now: () => now, log() {} }, recorder.pages, { append() {} });
+  const rollback = new AutoRollback(observer, { now: () => now, steadyNow: () => now, log() {} }, recorder.pages, {
+    append() {},
+  });
   const trigger = { windowMs: 300_000, threshold: 0.05, minimumSamples: 3, missingData: "inconclusive" } as const;
   const samples: { at: number; error: boolean }[] = [];
   const sample = (error: boolean) => () => void samples.push({ at: now, error });

@@ -67,13 +67,13 @@ function startGuardian(settings: PositionComparisonSettings | null = SETTINGS): 
     .map((endpoint) => ({ ...endpoint, url: `${cluster.url}/${endpoint.id}` }));
   const sources = { api: cluster.url, probeTimeoutMs: 30_000, readTimeoutMs: 30_000 };
   const access = { address: cluster.url, token: "" };
-  const runtime = { now: () => now, log: () => undefined };
+  const runtime = { now: () => now, steadyNow: () => now, log: () => undefined };
   const observer = new HealthObserver(
     { namespace: "gvfx", keys: KEYS, sources, outages: { ...outageConfig, endpoints } } as never,
     { nomad: access, apiToken: "" } as never,
-    runtime.now,
+    runtime,
     new CutoverSwitches(access, KEYS),
-    new ProcedureClaimTracker(runtime.now),
+    new ProcedureClaimTracker(runtime),
   );
   const [pages, { memory }] = [recorder.restart(), recorder];
   const monitor = new PositionMonitor(settings ?? undefined, TOKENS.API_TOKEN, observer, runtime, pages, memory);

@@ -47,7 +47,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
   const guardian = { address: "", token: "" };
   const nomad = new RuntimeNomadClient(guardian, "gvfx");
   let now = Date.now();
-  const runtime = { now: () => now, log: () => undefined };
+  const runtime = { now: () => now, steadyNow: () => now, log: () => undefined };
   const put = (path: string, Items: object) => agent.call("PUT", `var/${path}`, { Items });
   const createToken = (policy = "guardian") =>
     agent.call<{ SecretID: string }>("POST", "acl/token", { Type: "client", Policies: [policy] });
@@ -102,7 +102,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
   const monitor = new PeriodicRunMonitor(MONITORED_PERIODIC_JOBS, nomad, runtime, pages);
   const variables = new BackupStatusCache([BACKUP_STATUS_VARIABLE], nomad, runtime.log);
   const backupSettings = { variable: BACKUP_STATUS_VARIABLE, lateAfterMs: Infinity, copies: false, namespace: "gvfx" };
-  const backups = new BackupMonitor(backupSettings, variables, runtime.now, pages);
+  const backups = new BackupMonitor(backupSettings, variables, runtime, pages);
   let lastRunAt = 0;
 
   async function run() {
@@ -237,7 +237,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     const check = createIpAllowlistCheck(
       JOBS.worker,
       nomad,
-      { ...runtime, now: clock },
+      { ...runtime, now: clock, steadyNow: clock },
       recordPageLines(clock, alerts),
     );
     for (ahead of [0, 60_000, 7_200_000]) await check();
@@ -252,7 +252,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     await put(BACKUP_STATUS_VARIABLE, { recoveryPoint: new Date(now).toISOString(), copied: "2020-01-01T00:00:00Z" });
     const settings = { variable: BACKUP_STATUS_VARIABLE, lateAfterMs: 60_000, copies: true, namespace: "gvfx" };
     await variables.refresh();
-    new BackupMonitor(settings, variables, runtime.now, recordPageLines(runtime.now, alerts)).report();
+    new BackupMonitor(settings, variables, runtime, recordPageLines(runtime.now, alerts)).report();
     expect(alerts).toEqual([expect.stringMatching(/^critical the newest off-site copy/)]);
   });
 

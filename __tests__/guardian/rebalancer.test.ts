@@ -24,7 +24,7 @@ test.each([
     const spread = new ReplicaRebalancer(
       { ids: ["gvfx-api"], checkIntervalMs: 5_000, settledMs: 15_000, longestPauseMs: HOUR, namespace: "gvfx" },
       { address: server.url, token: "t" },
-      { now: () => now, log: () => undefined },
+      { now: () => now, steadyNow: () => now, log: () => undefined },
       async () => false,
     );
     const movesUntil = async (end: number): Promise<number> => {
@@ -50,7 +50,7 @@ test("after each of five node losses in an hour, the rebalancer moves a replica 
   const spread = new ReplicaRebalancer(
     { ids: ["gvfx-api"], checkIntervalMs: 5_000, settledMs: 15_000, longestPauseMs: HOUR, namespace: "gvfx" },
     { address: server.url, token: "t" },
-    { now: () => now, log: () => undefined },
+    { now: () => now, steadyNow: () => now, log: () => undefined },
     async () => false,
   );
   try {

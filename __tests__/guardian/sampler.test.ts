@@ -42,7 +42,7 @@ describe("reading ingestion runs and retries", () => {
         lookBackMs: 86_400_000,
       },
       { apiToken: TOKENS.API_TOKEN },
-      Date.now,
+      { now: Date.now, steadyNow: Date.now },
     ).readIngestion(WINDOWS, fresh);
   const run = (secondsAgo: number, more: Partial<IngestionRun> = {}): IngestionRun => ({
     id: `${Math.random()}`,

@@ -17,7 +17,11 @@ let alerts: string[];
 let pages: ReturnType<typeof recordPageLines>;
 let log: string[];
 let busy: boolean;
-const runtime = { now: () => now, log: (level: string, message: string) => void log.push(`${level} ${message}`) };
+const runtime = {
+  now: () => now,
+  steadyNow: () => now,
+  log: (level: string, message: string) => void log.push(`${level} ${message}`),
+};
 
 beforeEach(async () => {
   [now, alerts, log, nomad, busy] = [0, [], [], new NomadServiceJob(), false];

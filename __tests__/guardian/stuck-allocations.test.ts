@@ -24,7 +24,7 @@ test.each([
   const stuck = new StuckAllocationReplacer(
     { ids: ["gvfx-api"], checkIntervalMs: 10_000, namespace: "gvfx" },
     { address: server.url, token: "t" },
-    { now: () => now, log: () => undefined },
+    { now: () => now, steadyNow: () => now, log: () => undefined },
     async () => busy,
   );
   const seen = [];

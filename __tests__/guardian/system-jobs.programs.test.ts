@@ -45,7 +45,7 @@ describe("system job monitoring", () => {
     watch = new SystemJobRescheduler(
       SETTINGS,
       { address: server.url, token: "nomad-token" },
-      { now: () => now, log: (level, message) => log.push(`${level} ${message}`) },
+      { now: () => now, steadyNow: () => now, log: (level, message) => log.push(`${level} ${message}`) },
       (pages = new PageRecorder(
         () => now,
         ({ severity, summary, ...facts }) => alerts.push({ severity, summary, facts }),
@@ -81,7 +81,7 @@ describe("system job monitoring", () => {
   });
 
   test("a failed allocation on a Nomad client that is not an app node causes no evaluation", async () => {
-    const runtime = { now: () => now, log: () => undefined };
+    const runtime = { now: () => now, steadyNow: () => now, log: () => undefined };
     watch = new SystemJobRescheduler(
       { ...SETTINGS, nodes: ["server-2"] },
       { address: server.url, token: "nomad-token" },

@@ -38,7 +38,7 @@ function evaluate(verdicts: readonly TriggerVerdict[], situation: Situation = {}
     });
   const evaluator = new RollbackTriggerEvaluator(
     { mode: "act", triggers: byTrigger(RULE) } as GuardianConfig,
-    { now: () => 0, log },
+    { now: () => 0, steadyNow: () => 0, log },
     samples,
     {
       last: { owner: { value: owner }, traffic: { value: traffic } },

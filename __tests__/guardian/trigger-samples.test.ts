@@ -23,7 +23,7 @@ async function createCollector(situation: Partial<typeof DEFAULTS>): Promise<Rol
   return new RollbackTriggerSampleCollector(
     settings as GuardianConfig,
     { apiToken: "token" } as GuardianCredentials,
-    { now: () => now, log: () => undefined },
+    { now: () => now, steadyNow: () => now, log: () => undefined },
     { last: traffic ? { traffic: { value: traffic } } : undefined, isConsulReachable } as CutoverSwitchTracker,
     { isInDowntime: () => isInDowntime } as ProcedureClaimTracker,
   );

@@ -101,6 +101,7 @@ describeUnless(hasNomad && HAS_BUN ? postgresMissing() : "needs Nomad and Bun on
         const problems: string[] = [];
         const runtime = {
           now: () => Date.now() + minutesLater * 60_000,
+          steadyNow: Date.now,
           log: (level: string, text: string) => void (level === "warning" && problems.push(text)),
         };
         const settings = { [id]: { severity: "critical", paused: false } } as const;

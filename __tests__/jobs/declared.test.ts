@@ -114,7 +114,7 @@ test("a run that no node has room for alerts once, after ten minutes", async () 
   const monitor = new PeriodicRunMonitor(
     { [JOB]: "warning" },
     nomadDouble as never,
-    { now: () => now, log() {} },
+    { now: () => now, steadyNow: () => now, log() {} },
     new PageRecorder(
       () => now,
       () => alertedAt.push(now),

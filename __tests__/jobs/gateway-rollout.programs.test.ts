@@ -182,7 +182,7 @@ describeUnless(findMissingProgram(), "the gateway on two nodes", () => {
       const now = (): number => Date.now() + ahead;
       const { pages } = new PageRecorder(now, () => undefined);
       const nomad = new GuardianClient({ address: server.address, token }, namespace);
-      const check = createVersionSkewCheck({ ids: [SPEC.id], namespace }, nomad, now, pages);
+      const check = createVersionSkewCheck({ ids: [SPEC.id], namespace }, nomad, { now, steadyNow: now }, pages);
       for (; ahead <= 60_000; ahead += 30_000) await check();
       expect(pages.list()).toMatchObject([{ summary: expect.stringContaining(skew[0].summary) }]);
 

@@ -36,7 +36,7 @@ const createGuardian = (idleIntervalMs: number) =>
   new TradingHaltEnforcer(
     { api: platform.url("server-1"), apiToken: API_TOKEN, key: KEYS.tradingHalt, idleIntervalMs },
     new CutoverSwitches({ address: platform.url("consul-1"), token: "t" }, KEYS),
-    { now: () => now, log: (level, message) => void logged.push(`${level} ${message}`) },
+    { now: () => now, steadyNow: () => now, log: (level, message) => void logged.push(`${level} ${message}`) },
     recorder.pages,
     recorder.memory,
   );

@@ -14,6 +14,7 @@ import {
   parseBackupSnapshotListing,
   findContinuousRecoveryWindowStart,
 } from "./snapshot-table";
+import { splitBackupWarnings } from "./warnings";
 
 /**
  * Tolerated clock skew. A recovery point further in the future than this was recorded before the system clock was set
@@ -67,7 +68,9 @@ function computeRunOutcome(
     const recoveryPoint = mismatch
       ? before.recoveryPoint
       : latestIsoTimestamp([before.recoveryPoint, newestRecoveryPoint(table("local"))]);
-    const warning = joinWarnings(storageWarnings) ?? before.warning;
+    const warning = joinWarnings(storageWarnings)
+      ? joinWarnings([splitBackupWarnings(before).fallback, ...storageWarnings])
+      : before.warning;
     return {
       items: omitUndefined({
         ...before,

@@ -45,9 +45,9 @@ export function reportTradingAgentPauses(
       });
   }
   memory.pauses = byOperator;
+  const ids = new Set(runs.map(({ id }) => id));
   for (const page of pages.listIds("agent:")) {
     const id = page.slice("agent:".length);
-    if (!runs.some((run) => run.id === id))
-      pages.resolve(page, `Resolved: the agent's run ${id.slice(0, 8)} is stopped.`);
+    if (!ids.has(id)) pages.resolve(page, `Resolved: the agent's run ${id.slice(0, 8)} is stopped.`);
   }
 }

@@ -24,6 +24,8 @@ export interface TradingAgentPause {
   by: "app" | "operator" | "unknown";
   since: string;
   cause: string;
+  /** Whether stale market data feeds are among the causes. */
+  hasStaleFeeds?: boolean;
   /** When the operator last resumed the run, if the audit log still has that event. */
   resumedAt?: string;
   /**
@@ -62,7 +64,6 @@ const PAGE_SIZE = 500;
 const CAUSE_WINDOW_MS = 60_000;
 /** Time without a decision after which a run is idle. Allows for a trading agent that decides on hourly candles. */
 const IDLE_AFTER_MS = 2 * 3_600_000;
-const STALE_FEEDS = "stale feeds";
 /**
  * Recommended staleness thresholds for the app's market data feeds. The app's defaults leave no margin: 8 hours for the
  * funding rate, which is also its update interval, and 120 s for the other feeds.
@@ -140,10 +141,10 @@ function explainPause(
   );
   const causes = [
     ...(isAfterDecision ? ["a decision failed a check of risk limits, volatility, data or the model"] : []),
-    ...(stale.length > 0 ? [`${STALE_FEEDS} (${stale.map(({ source_type }) => source_type).join(", ")})`] : []),
+    ...(stale.length > 0 ? [`stale feeds (${stale.map(({ source_type }) => source_type).join(", ")})`] : []),
   ];
   const cause = causes.join("; ") || "no recorded cause, but see gvfx logs worker --grep Paused";
-  return { by: "app", since, cause, ...resumed };
+  return { by: "app", since, cause, ...(stale.length > 0 && { hasStaleFeeds: true }), ...resumed };
 }
 
 export function formatTradingAgentRunName({ mode, pair, id }: TradingAgentRun): string {
@@ -166,7 +167,7 @@ export function describeTradingAgentRun(run: TradingAgentRun): string {
 /** @param frontend Base URL of the app's frontend. */
 export function formatResumeInstructions({ pause }: TradingAgentRun, frontend: string): string {
   const obstacle = pause?.behind ? ` (the app resumes only its newest run, so first stop that on ${pause.behind})` : "";
-  const thresholds = pause?.cause.includes(STALE_FEEDS)
+  const thresholds = pause?.hasStaleFeeds
     ? `at ${frontend}/rl-data-sources, raise the default thresholds to ${THRESHOLDS_THAT_HOLD}; then, `
     : "";
   return `${thresholds}when it is safe to trade${obstacle}, press Resume at ${frontend}/rl-agent`;

@@ -1,4 +1,5 @@
 /** Interprets the entries of Nomad's allocation list. */
+import { isInFuture } from "../shared/clock-skew";
 import type { Allocation, AllocationWithPorts, TaskEventWithMessage, TaskState } from "../shared/nomad-types";
 import { findOomKills, formatOomKill } from "./oom-kills";
 
@@ -38,7 +39,7 @@ export function findEventExplainingTaskExit(task: TaskState | undefined): TaskEv
 /** Returns why an allocation failed, according to its description and task events in Nomad. */
 export function describeAllocationFailure(allocation: Allocation): string {
   const kill = findOomKills(allocation).findLast(
-    ({ restarted, at }) => !restarted || Date.now() - at < RECENT_OOM_KILL_MS,
+    ({ restarted, at }) => !restarted || (!isInFuture(at, Date.now()) && Date.now() - at < RECENT_OOM_KILL_MS),
   );
   if (kill) return formatOomKill(kill);
   const { ClientDescription, TaskStates } = allocation;

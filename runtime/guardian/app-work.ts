@@ -15,6 +15,7 @@ import type { PageStore } from "./paging/store";
 import { checkEndpoint } from "./probes";
 import type { PersistedMonitorState } from "./state";
 import { createThrottledCheck } from "./throttled-check";
+import { EventAges } from "./timestamp-ages";
 
 /** How long a check may fail before the operator is alerted. */
 const ALERT_AFTER_MS = 300_000;
@@ -24,6 +25,7 @@ export class AppHealthMonitor {
   /** The trading agent's runs, or undefined while they cannot be read. */
   runs: TradingAgentRun[] | undefined;
   private readonly reaper: IngestLockReaper;
+  private readonly workerStarts: EventAges;
   private readonly checks: (() => Promise<void>)[];
 
   constructor(
@@ -34,8 +36,9 @@ export class AppHealthMonitor {
     private readonly memory: PersistedMonitorState,
   ) {
     this.reaper = new IngestLockReaper(settings, observer.nomad, () => this.mayLegacyHoldLocks());
+    this.workerStarts = new EventAges(runtime);
     this.checks = CHECK_NAMES.map((name) =>
-      createThrottledCheck([name], settings.intervalMs, runtime.now, () => this.runCheck(name)),
+      createThrottledCheck([name], settings.intervalMs, runtime.steadyNow, () => this.runCheck(name)),
     );
   }
 
@@ -71,7 +74,13 @@ export class AppHealthMonitor {
     if (this.observer.claims.isInDowntime()) return;
     const released = await this.reaper.check();
     const { marketData: report } = this.reaper;
-    updateMarketDataAlerts(this.pages, { owner: this.observer.latest.owner, report, now: this.runtime.now() });
+    const uptimeMs = report ? this.workerStarts.observe([report.startedAt])(report.startedAt) : 0;
+    updateMarketDataAlerts(this.pages, {
+      owner: this.observer.latest.owner,
+      report,
+      now: this.runtime.now(),
+      uptimeMs,
+    });
     this.reportProblems();
     if (released.length > 0) this.runtime.log("info", `released ${released.length} ingest locks of a dead holder`);
     const manual = released.find(({ trigger }) => trigger === "manual");

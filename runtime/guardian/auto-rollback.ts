@@ -40,7 +40,7 @@ export class AutoRollback {
    */
   isRollbackRequired(trigger: RollbackTriggerRule, samples: readonly RollbackTriggerSample[]): boolean {
     const since = samples.filter(({ at }) => at > this.observer.dataPlaneDownAt + RECONNECT_GRACE_MS);
-    return evaluateRollbackTrigger(trigger, since, this.runtime.now()).verdict === "fail";
+    return evaluateRollbackTrigger(trigger, since, this.runtime.steadyNow()).verdict === "fail";
   }
 
   /** Returns rollback advice for an alert about a failing rollback trigger. Empty once the legacy host is retired. */

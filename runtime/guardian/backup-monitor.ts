@@ -1,6 +1,8 @@
 /** Reports a backup or off-site copy that is late, and a run that failed or is incomplete. Exports the backup's age. */
-import { CLOCK_SKEW_FIX_HINT, isInFuture, parsePastTime } from "../shared/clock-skew";
+import { splitBackupWarnings } from "../backup/warnings";
+import { CLOCK_SKEW_FIX_HINT, parsePastTime } from "../shared/clock-skew";
 import type { BackupStatusCache } from "./backup-variables";
+import type { Clocks } from "./clock-and-logger";
 import { fingerprintFailureCause, OUTAGE_PAGE_ID, type AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 
@@ -12,11 +14,16 @@ export interface BackupMonitorSettings {
   copies: boolean;
 }
 
+type Recorded = "recoveryPoint" | "copied";
+
 export class BackupMonitor {
+  /** The steady clock's time of the newest backup and copy, as determined when each was first read. */
+  private readonly newest = new Map<Recorded, { time: string | undefined; steadyAt: number; isFirst: boolean }>();
+
   constructor(
     private readonly settings: BackupMonitorSettings & { namespace: string },
     private readonly variables: BackupStatusCache,
-    private readonly now: () => number,
+    private readonly clocks: Clocks,
     private readonly pages: PageStore,
   ) {}
 
@@ -29,8 +36,8 @@ export class BackupMonitor {
       backup: `${failure ? `The last run failed: ${failure}. ` : ""}${see}`,
       copy: `${status.warning ? `${status.warning}. ` : ""}See the log of gvfx-backup's restic task`,
     };
-    this.reportAge("late:backup", "backup", status.recoveryPoint, advice.backup, status);
-    if (copies) this.reportAge("late:copy", "off-site copy of the backup", status.copied, advice.copy, status);
+    this.reportAge("late:backup", "backup", "recoveryPoint", advice.backup, status);
+    if (copies) this.reportAge("late:copy", "off-site copy of the backup", "copied", advice.copy, status);
 
     const facts = { source: "gvfx-backup", ...status };
     if (failure) {
@@ -44,10 +51,11 @@ export class BackupMonitor {
     } else if (status.lastSuccess) this.pages.resolve("backup:failed", { summary: "the backup works again", facts });
     // Once no node is down, drop the warning that the last backup ran on the data node instead of the backup node.
     const isNodeDown = this.pages.listOpenKeys(OUTAGE_PAGE_ID).some((key) => key.startsWith("node:"));
-    const warnings = (status.warning?.split("; ") ?? []).flatMap((summary): AlertCondition[] => {
-      const key = summary.startsWith("the run was on the data node") ? "fallback" : fingerprintFailureCause(summary);
-      return key === "fallback" && !isNodeDown ? [] : [{ key, severity: "warning", summary }];
-    });
+    const { fallback, others } = splitBackupWarnings(status);
+    const warnings = [
+      ...(fallback && isNodeDown ? [{ key: "fallback", summary: fallback }] : []),
+      ...others.map((summary) => ({ key: fingerprintFailureCause(summary), summary })),
+    ].map((it): AlertCondition => ({ ...it, severity: "warning" }));
     this.pages.report("backup:incomplete", warnings, {
       kind: "backup",
       format: () => ({ summary: `the backup is incomplete: ${status.warning}`, facts }),
@@ -57,16 +65,17 @@ export class BackupMonitor {
   }
 
   /** Alerts if the newest backup is older than `lateAfterMs`, or if there is still none after that long. */
-  private reportAge(id: string, name: string, time: string | undefined, advice: string, facts: object): void {
+  private reportAge(id: string, name: string, field: Recorded, advice: string, facts: Record<string, string>): void {
     const { lateAfterMs } = this.settings;
-    const [at, now] = [Date.parse(time ?? ""), this.now()];
-    const age = `the newest ${name} is ${Math.floor((now - at) / 60_000)} min old`;
+    const [time, ageMs] = [facts[field], this.measureAge(field)];
+    const age = `the newest ${name} is ${Math.floor(ageMs / 60_000)} min old`;
     const raise = (summary: string, delayMs: number = 0): void =>
       this.pages.raise(id, "backup", { severity: "critical", summary, facts, delayMs });
-    if (Number.isNaN(at)) raise(`there is no ${name} yet: the data is only on the data node. ${advice}`, lateAfterMs);
-    else if (isInFuture(at, now))
+    if (Number.isNaN(Date.parse(time)))
+      raise(`there is no ${name} yet: the data is only on the data node. ${advice}`, lateAfterMs);
+    else if (Number.isNaN(ageMs))
       raise(`the newest ${name} is dated ${time}, in the future, so its age is unknown. Fix: ${CLOCK_SKEW_FIX_HINT}`);
-    else if (now - at <= lateAfterMs) this.pages.resolve(id, { summary: `Resolved: ${age}`, facts });
+    else if (ageMs <= lateAfterMs) this.pages.resolve(id, { summary: `Resolved: ${age}`, facts });
     else
       raise(
         `${age}, over the limit of ${Math.round(lateAfterMs / 60_000)} min: ` +
@@ -74,20 +83,31 @@ export class BackupMonitor {
       );
   }
 
+  /** Returns the age of the newest backup or copy, or NaN if it is unknown. A later clock step never lowers it. */
+  private measureAge(field: Recorded): number {
+    const [now, steadyNow] = [this.clocks.now(), this.clocks.steadyNow()];
+    const [time, known] = [this.variables.get(this.settings.variable)?.[field], this.newest.get(field)];
+    const ageMs = now - parsePastTime(time, now);
+    // A node's clock may be behind at boot, so its correction may still raise the age of the first time that was read.
+    if (known && known.time === time && !Number.isNaN(known.steadyAt))
+      return Math.max(steadyNow - known.steadyAt, (known.isFirst && ageMs) || -Infinity);
+    this.newest.set(field, { time, steadyAt: steadyNow - ageMs, isFirst: !known || Number.isNaN(known.steadyAt) });
+    return ageMs;
+  }
+
   /**
    * Returns the backup's gauges, keyed by metric name without prefix. Omits unknown values, so that an alert rule can
    * detect their absence.
    */
   gauges(): Record<string, number> {
-    const [now, status] = [this.now(), this.variables.get(this.settings.variable)];
+    const status = this.variables.get(this.settings.variable);
     const time = (text: string | undefined) => Date.parse(text ?? "") / 1000;
-    const age = (text: string | undefined) => (now - parsePastTime(text, now)) / 1000;
     const all = {
-      age_seconds: age(status?.recoveryPoint),
+      age_seconds: this.measureAge("recoveryPoint") / 1000,
       last_success: time(status?.lastSuccess),
       last_failure: time(status?.lastFailure),
       last_check: time(status?.checked),
-      copy_age_seconds: this.settings.copies ? age(status?.copied) : NaN,
+      copy_age_seconds: this.settings.copies ? this.measureAge("copied") / 1000 : NaN,
       size_bytes: Number(status?.bytes ?? NaN),
       duration_seconds: Number(status?.seconds ?? NaN),
       late_after_seconds: this.settings.lateAfterMs / 1000,

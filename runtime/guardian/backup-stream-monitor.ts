@@ -1,8 +1,10 @@
 /** Reports that the gvfx-backup-stream job has stopped reporting, that it lags, or that its WAL chain broke. */
-import { isInFuture, parsePastTime } from "../shared/clock-skew";
+import { parsePastTime } from "../shared/clock-skew";
 import type { BackupStatusCache } from "./backup-variables";
+import type { Clocks } from "./clock-and-logger";
 import type { AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
+import { RenewalAge } from "./timestamp-ages";
 
 /**
  * Age at which the backup stream's status report is stale. The job writes it every 10 s, and the guardian reads it
@@ -23,19 +25,30 @@ export interface StreamMonitorSettings {
 }
 
 export class BackupStreamMonitor {
+  private readonly reportAge: RenewalAge;
+
   constructor(
     private readonly settings: StreamMonitorSettings & { namespace: string; backupVariable: string },
     private readonly variables: BackupStatusCache,
-    private readonly now: () => number,
+    clocks: Clocks,
     private readonly pages: PageStore,
-  ) {}
+  ) {
+    this.reportAge = new RenewalAge(clocks);
+  }
+
+  /** Returns the report, its times by the stream's own clock, and its age, which is infinite if it is unknown. */
+  private read(): { report: Record<string, string>; reportedAt: number; until: number; silentMs: number } {
+    const report = this.variables.get(this.settings.variable) ?? {};
+    const reportedAt = Date.parse(report.reportedAt);
+    const ageMs = this.reportAge.measure(reportedAt);
+    const silentMs = Number.isNaN(ageMs) ? Infinity : ageMs;
+    return { report, reportedAt, until: parsePastTime(report.until, reportedAt), silentMs };
+  }
 
   report(): void {
-    const { job, variable, backupVariable, maxLagMs } = this.settings;
-    const [now, report] = [this.now(), this.variables.get(variable) ?? {}];
+    const { job, backupVariable, maxLagMs } = this.settings;
+    const { report, reportedAt, until, silentMs } = this.read();
     const { late, base, brokenAt, broken } = report;
-    const [reportedAt, until] = [report.reportedAt, report.until].map((text) => parsePastTime(text, now));
-    const silentMs = now - (reportedAt || -Infinity);
     const isFresh = silentMs <= REPORT_STALE_AFTER_MS;
     const common = { severity: "critical", facts: { ...report, source: job } } as const;
     const conditions: AlertCondition[] = [];
@@ -54,7 +67,7 @@ export class BackupStreamMonitor {
     // or no base backup has followed it.
     const brokeAt = Date.parse(brokenAt ?? "");
     const isRecoverable = base || brokeAt < Date.parse(this.variables.get(backupVariable)?.recoverableFrom ?? "");
-    if (isFresh && brokenAt && (!isRecoverable || Math.abs(now - brokeAt) < REPORT_STALE_AFTER_MS)) {
+    if (isFresh && brokenAt && (!isRecoverable || Math.abs(reportedAt - brokeAt) < REPORT_STALE_AFTER_MS)) {
       const summary = `the WAL chain broke at ${brokenAt}: ${broken}. Newer writes cannot be restored until the next base backup, which starts by itself. See docs/guides/backup.md`;
       conditions.push({ ...common, key: "chain", level: brokeAt, levelKind: "time", summary });
     }
@@ -72,7 +85,7 @@ export class BackupStreamMonitor {
     const { job, namespace } = this.settings;
     const silence = Number.isFinite(silentMs)
       ? `has not reported for ${Math.floor(silentMs / 60_000)} min`
-      : isInFuture(Date.parse(reportedAt), this.now())
+      : Date.parse(reportedAt)
         ? `may have stopped, because a wrong clock dated its last report in the future (${reportedAt})`
         : "has never reported";
     return (
@@ -86,11 +99,10 @@ export class BackupStreamMonitor {
    * nothing can be restored without one.
    */
   gauges(): Record<string, number> {
-    const [now, report] = [this.now(), this.variables.get(this.settings.variable) ?? {}];
-    const [reportedAt, until] = [report.reportedAt, report.until].map((text) => parsePastTime(text, now));
-    const lagMs = (now - reportedAt <= REPORT_STALE_AFTER_MS ? reportedAt : now) - until;
+    const { report, reportedAt, until, silentMs } = this.read();
+    const lagMs = reportedAt - until + (silentMs <= REPORT_STALE_AFTER_MS ? 0 : silentMs);
     return {
-      ...(report.base && !Number.isNaN(lagMs) ? { lag_seconds: Math.max(0, lagMs) / 1000 } : {}),
+      ...(report.base && Number.isFinite(lagMs) ? { lag_seconds: Math.max(0, lagMs) / 1000 } : {}),
       max_lag_seconds: this.settings.maxLagMs / 1000,
     };
   }

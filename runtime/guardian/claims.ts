@@ -3,6 +3,7 @@
  * guardian's actions (docs/reference/claims.md).
  */
 import { tryParseJson } from "../shared/http";
+import type { Clocks } from "./clock-and-logger";
 
 /**
  * A command's lock (claim) is stale if it is not renewed for this long. A running command renews it every four seconds.
@@ -21,14 +22,18 @@ interface ProcedureClaimRecord {
   by: string;
   run: string;
   beat: number | null;
-  downtime?: { step: string; until: string };
+  /** `until` is by the operator's clock. `limitMs` is the downtime's whole length. */
+  downtime?: { step: string; until: string; limitMs?: number };
 }
 
+/** A claim, with times by the steady clock. */
+type TrackedClaim = ProcedureClaimRecord & { renewedAt: number; downtimeEndsAt: number };
+
 export class ProcedureClaimTracker {
-  private all: (ProcedureClaimRecord & { renewedAt: number })[] = [];
+  private all: TrackedClaim[] = [];
   private readAt = -Infinity;
 
-  constructor(private readonly now: () => number) {}
+  constructor(private readonly clocks: Clocks) {}
 
   /**
    * Replaces the cached list of the locks (claims) that the operator's commands hold.
@@ -43,16 +48,27 @@ export class ProcedureClaimTracker {
     const claims: ProcedureClaimRecord[] = Array.isArray(list)
       ? list
       : [{ kind: "data-move", by: value, run: value, beat: null }];
-    this.readAt = this.now();
+    this.readAt = this.clocks.steadyNow();
     this.all = claims.map((claim) => ({
       ...claim,
       renewedAt: this.all.find(({ run, beat }) => run === claim.run && beat === claim.beat)?.renewedAt ?? this.readAt,
+      downtimeEndsAt: this.locateDowntimeEnd(claim),
     }));
   }
 
+  /** Converts a downtime's end to the steady clock when it is first read, so that a later clock step cannot move it. */
+  private locateDowntimeEnd({ run, downtime }: ProcedureClaimRecord): number {
+    if (!downtime) return -Infinity;
+    const known = this.all.find((it) => it.run === run && it.downtime?.until === downtime.until);
+    const leftMs = Math.min(Date.parse(downtime.until) - this.clocks.now(), downtime.limitMs ?? Infinity);
+    return known?.downtimeEndsAt ?? this.readAt + (leftMs || 0);
+  }
+
   /** Returns the locks (claims) that a running command has recently renewed. */
-  listLive(): ProcedureClaimRecord[] {
-    return this.all.filter(({ beat, renewedAt }) => beat !== null && this.now() - renewedAt < STALE_AFTER_MS);
+  listLive(): TrackedClaim[] {
+    return this.all.filter(
+      ({ beat, renewedAt }) => beat !== null && this.clocks.steadyNow() - renewedAt < STALE_AFTER_MS,
+    );
   }
 
   /**
@@ -62,11 +78,10 @@ export class ProcedureClaimTracker {
     return this.findDowntimeEnd() !== undefined;
   }
 
-  /** Returns when the planned downtime expires, or undefined if there is none. */
+  /** Returns when the planned downtime expires by the wall clock, or undefined if there is none. */
   findDowntimeEnd(): number | undefined {
-    const ends = this.listLive().map(({ downtime }) => Date.parse(downtime?.until ?? "") || 0);
-    const last = Math.max(0, ...ends);
-    return last > this.now() ? last : undefined;
+    const leftMs = Math.max(...this.listLive().map(({ downtimeEndsAt }) => downtimeEndsAt)) - this.clocks.steadyNow();
+    return leftMs > 0 ? this.clocks.now() + leftMs : undefined;
   }
 
   /**
@@ -74,7 +89,7 @@ export class ProcedureClaimTracker {
    * undefined if it may.
    */
   findConflict(): string | undefined {
-    if (this.now() - this.readAt >= STALE_AFTER_MS) return "the claims cannot be read";
+    if (this.clocks.steadyNow() - this.readAt >= STALE_AFTER_MS) return "the claims cannot be read";
     const claim =
       this.all.find(({ kind }) => EXCLUSIVE_CLAIM_KINDS.includes(kind)) ??
       this.listLive().find(({ kind, downtime }) => downtime || !SHARED_CLAIM_KINDS.includes(kind));

@@ -3,7 +3,7 @@
  * traffic switch. The new owner is `nobody`, not `legacy`, because the operator starts the legacy worker after
  * confirming that Nomad's worker has stopped.
  */
-import { sendHttpRequest, tryParseJson, type HttpResponse } from "../shared/http";
+import { HttpStatusError, sendHttpRequest, tryParseJson, type HttpResponse } from "../shared/http";
 
 /**
  * Consul KV flags value ("GVRB" in ASCII) that marks a key as written by a guardian's rollback. It lets the next
@@ -95,7 +95,7 @@ export class CutoverSwitches {
 
   private async readKey(key: string): Promise<CutoverSwitchKvState> {
     const { status, text } = await this.request("GET", key, "consistent");
-    if (status !== 200) throw new Error(`GET of ${key} answered ${status}`);
+    if (status !== 200) throw new HttpStatusError(status, `GET of ${key} answered ${status}`);
     const entry = tryParseJson<KvEntry[]>(text)?.[0];
     if (typeof entry?.Value !== "string") throw new Error(`Consul returned no value for the key ${key}`);
     return {
@@ -108,7 +108,7 @@ export class CutoverSwitches {
   /** Writes a key with check-and-set. Returns false if the key has changed since `seen` was read. */
   private async checkAndSet(key: string, seen: CutoverSwitchKvState, to: string, flags: number): Promise<boolean> {
     const { status, text } = await this.request("PUT", key, `cas=${seen.index}&flags=${flags}`, to);
-    if (status !== 200) throw new Error(`PUT of ${key} answered ${status}`);
+    if (status !== 200) throw new HttpStatusError(status, `PUT of ${key} answered ${status}`);
     return text.trim() === "true";
   }
 

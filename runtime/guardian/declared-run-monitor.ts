@@ -8,11 +8,13 @@ import {
   type AppBatchJobRun,
   type AppBatchJobAllocation,
   formatBatchJobRunFailure,
+  listAppBatchJobRunTimes,
 } from "./declared-runs";
 import { fingerprintFailureCause, type Severity } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 import type { PersistedMonitorState } from "./state";
 import { createThrottledCheck } from "./throttled-check";
+import { EventAges } from "./timestamp-ages";
 
 const CHECK_INTERVAL_MS = 30_000;
 
@@ -24,15 +26,17 @@ type Nomad = Pick<NomadClient, "listPeriodicAllocations" | "listBlockedRuns" | "
 
 export class AppBatchJobMonitor {
   readonly check: () => Promise<void>;
+  private readonly ages: EventAges;
 
   constructor(
     private readonly jobs: AppBatchJobAlertSettings,
     private readonly nomad: Nomad,
-    private readonly runtime: ClockAndLogger,
+    runtime: ClockAndLogger,
     private readonly pages: PageStore,
     private readonly memory: PersistedMonitorState,
   ) {
-    this.check = createThrottledCheck(Object.keys(jobs).slice(0, 1), CHECK_INTERVAL_MS, runtime.now, () =>
+    this.ages = new EventAges(runtime);
+    this.check = createThrottledCheck(Object.keys(jobs).slice(0, 1), CHECK_INTERVAL_MS, runtime.steadyNow, () =>
       this.checkRuns().catch((error: unknown) =>
         runtime.log("warning", `the declared jobs' runs cannot be checked: ${describeError(error)}`),
       ),
@@ -44,7 +48,8 @@ export class AppBatchJobMonitor {
     const blocked = await this.nomad.listBlockedRuns(ids);
     const allocations = await this.nomad.listPeriodicAllocations<AppBatchJobAllocation>(ids);
     const seen = this.memory.runs ?? (await this.readEarlierRuns());
-    const runs = ids.map((job) => assessAppBatchJobRuns(job, allocations, blocked, this.runtime.now()));
+    const ageOf = this.ages.observe(listAppBatchJobRunTimes(allocations, blocked));
+    const runs = ids.map((job) => assessAppBatchJobRuns(job, allocations, blocked, ageOf));
     this.memory.runs = Object.fromEntries(ids.map((job, index) => [job, this.reportRuns(job, runs[index], seen[job])]));
     for (const { id } of runs.flat().filter(({ isOverdue }) => isOverdue)) await this.nomad.stopRun(id);
   }

@@ -36,12 +36,21 @@ export interface AppBatchJobRun {
   readonly isOverdue: boolean;
 }
 
+/** Returns the times, in milliseconds since the epoch, whose ages `assessAppBatchJobRuns` needs. */
+export function listAppBatchJobRunTimes(
+  allocations: readonly AppBatchJobAllocation[],
+  blocked: readonly BlockedEvaluation[],
+): number[] {
+  const launches = [...allocations, ...blocked].map(({ JobID }) => Number(JobID.split("/periodic-")[1]) * 1_000);
+  return [...launches, ...allocations.map(({ CreateTime }) => CreateTime / 1e6)];
+}
+
 /** Returns a job's runs, oldest first. */
 export function assessAppBatchJobRuns(
   job: string,
   allocations: readonly AppBatchJobAllocation[],
   blocked: readonly BlockedEvaluation[],
-  now: number,
+  ageOf: (at: number) => number,
 ): AppBatchJobRun[] {
   const prefix = `${job}/periodic-`;
   const ids = new Set([...allocations, ...blocked].map(({ JobID }) => JobID).filter((id) => id.startsWith(prefix)));
@@ -52,9 +61,9 @@ export function assessAppBatchJobRuns(
       return { id, launchedAt, hasSucceeded: true, isOverdue: false };
     const unplaced = blocked.find(({ JobID }) => JobID === id);
     const overdue =
-      unplaced && now - launchedAt * 1_000 > START_TIMEOUT_MS
+      unplaced && ageOf(launchedAt * 1_000) > START_TIMEOUT_MS
         ? describeUnplaced(unplaced)
-        : own.filter((allocation) => isLate(allocation, now)).map(describeUnstarted)[0];
+        : own.filter((allocation) => isLate(allocation, ageOf)).map(describeUnstarted)[0];
     return { id, launchedAt, hasSucceeded: false, failure: findFailure(own) ?? overdue, isOverdue: Boolean(overdue) };
   });
 }
@@ -65,7 +74,7 @@ export function findLastFinishedBatchJobRun(
   allocations: readonly AppBatchJobAllocation[],
   now: number,
 ): FinishedPeriodicJobRun[] {
-  const run = assessAppBatchJobRuns(job, allocations, [], now).findLast(
+  const run = assessAppBatchJobRuns(job, allocations, [], (at) => now - at).findLast(
     (it) => it.hasSucceeded || (it.failure && !it.failure.isDeliberate),
   );
   const problem = run?.failure && formatBatchJobRunFailure(job, run.failure);
@@ -91,10 +100,10 @@ function findMissingInput(allocation: PeriodicJobAllocation): string | undefined
   return /^Missing: (.*)/.exec(last?.DisplayMessage ?? "")?.[1];
 }
 
-function isLate(allocation: AppBatchJobAllocation, now: number): boolean {
+function isLate(allocation: AppBatchJobAllocation, ageOf: (at: number) => number): boolean {
   const timeout = findMissingInput(allocation) ? TEMPLATE_TIMEOUT_MS : START_TIMEOUT_MS;
   const isWaiting = allocation.ClientStatus === "pending" && allocation.DesiredStatus === "run";
-  return isWaiting && now - allocation.CreateTime / 1e6 > timeout;
+  return isWaiting && ageOf(allocation.CreateTime / 1e6) > timeout;
 }
 
 /**

@@ -11,6 +11,7 @@ interface QueueOptions<T> {
   /** Chooses the next item to deliver. @default the oldest */
   readonly selectNext?: (waiting: readonly T[]) => T;
   readonly onFailure: (error: unknown) => void;
+  /** The steady clock. */
   readonly now: () => number;
 }
 

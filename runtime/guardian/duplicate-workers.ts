@@ -43,9 +43,9 @@ export class DuplicateWorkerGuard {
     private readonly settings: { api: string; readTimeoutMs: number; monitorIntervalMs?: number },
     apiToken: string,
     private readonly pages: PageStore,
-    private readonly now: () => number,
+    private readonly steadyNow: () => number,
   ) {
-    this.resolvesFrom = now() + INTERVALS_TO_DETECT * (settings.monitorIntervalMs ?? 0);
+    this.resolvesFrom = steadyNow() + INTERVALS_TO_DETECT * (settings.monitorIntervalMs ?? 0);
     this.headers = { authorization: `Bearer ${apiToken}`, "x-ops-role": "operator", "x-actor": "gvfx-guardian" };
   }
 
@@ -63,7 +63,7 @@ export class DuplicateWorkerGuard {
         return await this.haltAndReport(duplicates.reason, owner);
       // Ignore errors: the next check tries to maintain the halt again, and an API outage has its own alert.
       await this.maintainHalt(owner).catch(() => undefined);
-      if (duplicates.verdict !== "pass" || this.now() < this.resolvesFrom) return;
+      if (duplicates.verdict !== "pass" || this.steadyNow() < this.resolvesFrom) return;
       const trading =
         this.hold === "held" ? "Trading stays halted until you switch the kill switch off" : "Trading is not halted";
       const summary = `One worker runs again. ${trading}: check for duplicate orders and data first.`;
@@ -88,7 +88,7 @@ export class DuplicateWorkerGuard {
     try {
       const holder = await this.readSwitch();
       const agents = holder === "guardian" || holder === "operator" ? await this.listAgents() : await this.setSwitch();
-      if (holder === "off") this.haltedAt = this.now();
+      if (holder === "off") this.haltedAt = this.steadyNow();
       this.hold = "held";
       const until = 'is on, and is kept on until the alert "One worker runs again".';
       raise("halted", `. Trading was halted: the kill switch of ${agents.join(", ") || "the app"} ${until}`, agents);

@@ -39,7 +39,7 @@ interface RevertRetryState {
 
 export class FailedDeploymentReverter {
   private readonly nomad: NomadClient;
-  private readonly now: () => number;
+  private readonly steadyNow: () => number;
   private readonly log: ClockAndLogger["log"];
   readonly check: () => Promise<void>;
   /** Retry state of each job whose deployment failed, by job ID. */
@@ -55,14 +55,14 @@ export class FailedDeploymentReverter {
   constructor(
     private readonly settings: FailedDeploymentSettings & { namespace: string },
     nomad: NomadConnection,
-    { now, log }: ClockAndLogger,
+    { steadyNow, log }: ClockAndLogger,
     private readonly pages: PageStore,
     private readonly isInDowntime: () => Promise<boolean>,
   ) {
     this.nomad = new NomadClient(nomad, settings.namespace);
-    this.now = now;
+    this.steadyNow = steadyNow;
     this.log = log;
-    this.check = createThrottledCheck(settings.ids, settings.checkIntervalMs, now, (id) => this.checkJob(id));
+    this.check = createThrottledCheck(settings.ids, settings.checkIntervalMs, steadyNow, (id) => this.checkJob(id));
     this.reverts = new Map(settings.ids.map((id) => [id, 0]));
   }
 
@@ -114,7 +114,7 @@ export class FailedDeploymentReverter {
    */
   private async revertWithBackoff(id: string, version: number, why: string): Promise<void> {
     const { firstPauseMs, longestPauseMs, alertAfter, namespace } = this.settings;
-    const now = this.now();
+    const now = this.steadyNow();
     const retry: RevertRetryState = this.retries.get(id) ?? { tries: 0, dueAt: -Infinity, pauseMs: firstPauseMs };
     this.retries.set(id, retry);
     if (now < retry.dueAt || (await this.isInDowntime())) return;

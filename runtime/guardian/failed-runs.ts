@@ -18,6 +18,8 @@ export interface FinishedPeriodicJobRun {
   readonly job: string;
   /** Names the failed task and why it failed, from Nomad's task events. Absent if Nomad saw no failure. */
   readonly problem?: string;
+  /** The part of `problem` that does not depend on the node. */
+  readonly cause?: string;
   /** Whether the run's own `report` task has published the outcome. */
   readonly isReported: boolean;
   /**
@@ -56,10 +58,12 @@ function assessRun(job: string, allocation: PeriodicJobAllocation): FinishedPeri
   const task = Object.keys(tasks).find((name) => tasks[name].Failed) ?? "report";
   const kill = findOomKills(allocation).findLast((one) => one.task === task && !one.restarted);
   const event = findEventExplainingTaskExit(tasks[task]);
-  const cause = kill ? formatOomKill(kill) : `task ${task}: ${event?.DisplayMessage ?? "Nomad reports no reason"}`;
+  const detail = kill ? formatOomKill(kill) : `task ${task}: ${event?.DisplayMessage ?? "Nomad reports no reason"}`;
+  const cause = detail.slice(0, MAX_CAUSE_LENGTH);
   return {
     job,
-    problem: `the last run of ${job} failed on ${allocation.NodeName}: ${cause.slice(0, MAX_CAUSE_LENGTH)}`,
+    problem: `the last run of ${job} failed on ${allocation.NodeName}: ${cause}`,
+    cause,
     isReported,
     hasOwnError: !kill && lastExitCode(tasks[task]) === "1",
   };

@@ -31,10 +31,10 @@ export class HeartbeatSender {
    * @param obstacle Reason to withhold the heartbeat, if the guardian cannot confirm the platform's health.
    */
   async sendIfDue(obstacle: string | undefined): Promise<void> {
-    if (!this.settings.deadManUrl || this.runtime.now() < this.nextDueAt) return;
+    if (!this.settings.deadManUrl || this.runtime.steadyNow() < this.nextDueAt) return;
     if (obstacle) return this.recordFailure(`withheld: ${obstacle}`);
     // Send heartbeats twice per expected interval, so that one lost request raises no alarm.
-    this.nextDueAt = this.runtime.now() + this.settings.deadManIntervalMs / 2;
+    this.nextDueAt = this.runtime.steadyNow() + this.settings.deadManIntervalMs / 2;
     try {
       await sendHeartbeat(this.settings, this.secrets);
       [this.sent, this.failure] = [this.sent + 1, undefined];

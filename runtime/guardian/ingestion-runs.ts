@@ -1,8 +1,9 @@
 /**
- * Pure functions that assess the worker from ingestion runs, the retry queue and data source status, as the app's API
- * returns them.
+ * Assesses the worker from ingestion runs, the retry queue and data source status, as the app's API returns them.
  */
 import { MANUAL_UNLOCK_RUN_ERROR_SUMMARY } from "../shared/ingest-locks";
+import type { Clocks } from "./clock-and-logger";
+import { RenewalAge } from "./timestamp-ages";
 
 export interface IngestionRun {
   id: string;
@@ -75,12 +76,17 @@ export function findFailedIngestionRunIds(
  */
 export function findUnresolvedRetryQueueItemIds(
   items: readonly RetryQueueItem[],
-  { now, windowMs, lookBackMs }: { now: number; windowMs: number; lookBackMs: number },
+  {
+    now,
+    ageOf = (at) => now - at,
+    windowMs,
+    lookBackMs,
+  }: { now: number; ageOf?: (createdAt: number) => number; windowMs: number; lookBackMs: number },
 ): string[] {
   return items
     .filter((item) => {
       const created = Date.parse(item.created_at ?? "");
-      if (item.status === "succeeded" || !(created <= now - windowMs)) return false;
+      if (item.status === "succeeded" || !(ageOf(created) >= windowMs)) return false;
       if (item.status !== "failed") return true;
       const givenUp = Date.parse(item.updated_at ?? item.created_at ?? "");
       return givenUp > now - lookBackMs;
@@ -102,17 +108,37 @@ const LIVE_SOURCES = new Set([
   "bingx_open_interest",
 ]);
 
-/**
- * Returns whether market data is arriving: an enabled live source was seen within the strictest freshness threshold of
- * those sources, beyond which the app refuses to trade. A timestamp further than that in the future does not count.
- * @param rows Response of GET /data-sources/status.
- */
-export function hasFreshMarketData(rows: unknown, now: number): boolean {
-  const live: { last_seen_at?: string | null; freshness_threshold_seconds: number }[] = Array.isArray(rows)
-    ? rows.filter(
-        (row) => LIVE_SOURCES.has(row?.source_type) && row.enabled !== false && row.freshness_threshold_seconds > 0,
-      )
-    : [];
-  const limitMs = 1000 * Math.min(...live.map((row) => row.freshness_threshold_seconds));
-  return live.some((row) => Math.abs(now - Date.parse(row.last_seen_at ?? "")) <= limitMs);
+interface SourceStatus {
+  pair?: string;
+  source_type: string;
+  last_seen_at?: string | null;
+  freshness_threshold_seconds: number;
+}
+
+export class MarketDataFreshness {
+  private readonly ages = new Map<string, RenewalAge>();
+
+  constructor(private readonly clocks: Clocks) {}
+
+  /**
+   * Returns whether market data is arriving: an enabled live source was seen within the strictest freshness threshold
+   * of those sources, beyond which the app refuses to trade. A timestamp in the future counts only while it advances.
+   * @param rows Response of GET /data-sources/status.
+   */
+  check(rows: unknown): boolean {
+    const live: SourceStatus[] = Array.isArray(rows)
+      ? rows.filter(
+          (row) => LIVE_SOURCES.has(row?.source_type) && row.enabled !== false && row.freshness_threshold_seconds > 0,
+        )
+      : [];
+    const limitMs = 1000 * Math.min(...live.map((row) => row.freshness_threshold_seconds));
+    return live.map((row) => this.measureAge(row)).some((ageMs) => ageMs <= limitMs);
+  }
+
+  private measureAge({ pair, source_type, last_seen_at }: SourceStatus): number {
+    const key = `${pair}/${source_type}`;
+    const age = this.ages.get(key) ?? new RenewalAge(this.clocks);
+    this.ages.set(key, age);
+    return age.measure(Date.parse(last_seen_at ?? ""));
+  }
 }

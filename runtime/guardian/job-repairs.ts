@@ -37,7 +37,7 @@ export class NomadJobRemediator {
     this.checkVersions = createVersionSkewCheck(
       { ids: settings.systemJobs.ids, namespace: settings.namespace },
       new NomadClient(nomad, settings.namespace),
-      runtime.now,
+      runtime,
       pages,
     );
     this.givenUpJobs = new FailedDeploymentReverter(

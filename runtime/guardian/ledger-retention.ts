@@ -24,9 +24,9 @@ export class LedgerEntryPruner {
   ) {}
 
   async pruneIfDue(): Promise<void> {
-    const { now, log } = this.runtime;
-    if (Math.abs(now() - this.prunedAt) < INTERVAL_MS) return;
-    this.prunedAt = now();
+    const { steadyNow, log } = this.runtime;
+    if (steadyNow() - this.prunedAt < INTERVAL_MS) return;
+    this.prunedAt = steadyNow();
     await this.prune().catch((error: unknown) =>
       log("warning", `the ledger cannot be pruned: ${describeError(error)}`),
     );
@@ -34,7 +34,9 @@ export class LedgerEntryPruner {
 
   private async prune(): Promise<void> {
     const { ledger, ledgerRetentionMs } = this.settings;
-    const cutoff = new Date(this.runtime.now() - ledgerRetentionMs).toISOString().replace(/[-:.]/g, "");
+    // Use the earlier clock, so that a forward step of the wall clock deletes no entry early.
+    const now = Math.min(this.runtime.now(), this.runtime.steadyNow());
+    const cutoff = new Date(now - ledgerRetentionMs).toISOString().replace(/[-:.]/g, "");
     for (const { Path } of await this.nomad.listVariables(`${ledger}/`, BATCH_SIZE + this.kept.size)) {
       if (Path >= `${ledger}/${cutoff}` || this.kept.has(Path)) continue;
       const kind = (await this.nomad.readVariable(Path))?.Items?.kind ?? "";

@@ -28,7 +28,7 @@ export class CutoverLedgerWriter {
   constructor(
     { folder, namespace, writer }: { folder: string; namespace: string; writer: string },
     nomad: NomadConnection,
-    { now, log }: ClockAndLogger,
+    { now, steadyNow, log }: ClockAndLogger,
   ) {
     this.folder = folder;
     this.nomad = new NomadClient(nomad, namespace);
@@ -44,7 +44,7 @@ export class CutoverLedgerWriter {
           "warning",
           `the ledger cannot be written, ${this.backlog.waiting.length} entries queued: ${describeError(error)}`,
         ),
-      now,
+      now: steadyNow,
     });
   }
 

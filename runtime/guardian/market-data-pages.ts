@@ -65,11 +65,17 @@ export function findMarketDataFaults(report: MarketDataReport, gvfx = "gvfx"): M
 
 /**
  * Updates the market data alerts.
+ * @param uptimeMs how long the worker has run
  * @param report the worker's report, or undefined if no worker reports, which leaves the alerts unchanged
  */
 export function updateMarketDataAlerts(
   pages: PageStore,
-  { owner, report, now }: { owner: string | undefined; report: MarketDataReport | undefined; now: number },
+  {
+    owner,
+    report,
+    now,
+    uptimeMs,
+  }: { owner: string | undefined; report: MarketDataReport | undefined; now: number; uptimeMs: number },
 ): void {
   if (owner === "legacy")
     for (const id of pages.listIds("market-data:"))
@@ -83,7 +89,7 @@ export function updateMarketDataAlerts(
   const isChecked = {
     differing: comparison !== undefined && now <= comparison.validUntil,
     missing: comparison !== undefined || comparisonError !== undefined || isPaused,
-    refused: now - report.startedAt >= REFUSAL_CONFIRMED_MS,
+    refused: uptimeMs >= REFUSAL_CONFIRMED_MS,
   };
   for (const condition of ["differing", "missing", "refused"] as const) {
     const { what = "", help } = findMarketDataFaults(report).find((fault) => fault.condition === condition) ?? {};

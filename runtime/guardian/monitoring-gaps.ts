@@ -6,11 +6,11 @@
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
 import { describeError } from "../shared/errors";
-import { tryParseJson } from "../shared/http";
 import { formatDuration } from "../shared/format";
 import type { ClockAndLogger } from "./clock-and-logger";
 import { OUTAGE_PAGE_ID } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
+import { parseStoredCheckpoint } from "./state-format";
 
 /**
  * Interval between the guardian's stored liveness checkpoints. Each costs a Raft write, and the start of a monitoring
@@ -115,8 +115,7 @@ export class MonitoringGapMonitor {
     if (this.isReading) return;
     this.isReading = true;
     try {
-      const state = await this.sources.readStoredState();
-      this.checkpoint = tryParseJson<{ checkpoint?: GuardianCheckpoint }>(state ?? "{}")?.checkpoint;
+      this.checkpoint = parseStoredCheckpoint(await this.sources.readStoredState());
       this.hasRead = true;
     } catch (error) {
       if (describeError(error) !== this.readError)
@@ -167,7 +166,9 @@ export class MonitoringGapMonitor {
  */
 function isOutdated(stored: GuardianCheckpoint, current: GuardianCheckpoint): boolean {
   const ages = [current.uptimeMs - stored.uptimeMs, Math.abs(current.at - stored.at)];
-  return Math.max(...ages) >= CHECKPOINT_INTERVAL_MS || stored.downtimeUntil !== current.downtimeUntil;
+  // A downtime's end is converted from the steady clock, so it varies by milliseconds between two readings.
+  const hasNewDowntime = Math.abs((stored.downtimeUntil ?? 0) - (current.downtimeUntil ?? 0)) >= 1_000;
+  return Math.max(...ages) >= CHECKPOINT_INTERVAL_MS || hasNewDowntime;
 }
 
 /**

@@ -1,13 +1,14 @@
 /** Keeps the latest result of each health check. Checks run independently, so one that hangs delays no other. */
 import { describeAllocationFailure } from "./allocations";
 import type { ProcedureClaimTracker } from "./claims";
+import type { Clocks } from "./clock-and-logger";
 import type { TradingAgentConfig } from "./halt-record";
-import { sendHttpRequest, tryParseJson } from "../shared/http";
+import { HttpStatusError, isForbidden, sendHttpRequest, tryParseJson } from "../shared/http";
 import { describeError } from "../shared/errors";
 import { NomadClient } from "../shared/nomad";
 import { checkEndpoint } from "./probes";
 import type { KvEntry, CutoverSwitches } from "./cutover-switches";
-import { hasFreshMarketData } from "./ingestion-runs";
+import { MarketDataFreshness } from "./ingestion-runs";
 import type { GuardianCredentials, GuardianConfig } from "./config";
 
 /** Results of the health checks. Each value comes from the last successful read. */
@@ -23,6 +24,7 @@ export interface HealthCheckResults {
   workerState?: string;
   /** Whether market data is fresh according to the app's own thresholds. */
   fresh?: boolean;
+  /** By the steady clock. */
   dataChangedAt: number;
   /** Whether new market data has arrived since this guardian first read its status. */
   dataAdvanced?: boolean;
@@ -38,6 +40,10 @@ export class HealthObserver {
   readonly nomad: NomadClient;
   readonly latest: HealthCheckResults;
   private dataTimestamps = "";
+  private readonly freshness: MarketDataFreshness;
+  /** The errors that `latest.errors` describes, by check ID. */
+  private readonly failures: Record<string, unknown> = {};
+  /** By the steady clock. */
   dataPlaneDownAt = -Infinity;
   private readonly running = new Set<string>();
   readonly checks: Record<string, () => Promise<void>>;
@@ -45,13 +51,14 @@ export class HealthObserver {
   constructor(
     readonly settings: GuardianConfig,
     access: GuardianCredentials,
-    private readonly now: () => number,
+    private readonly clocks: Clocks,
     readonly switches: CutoverSwitches,
     readonly claims: ProcedureClaimTracker,
   ) {
     this.apiToken = access.apiToken;
     this.nomad = new NomadClient(access.nomad, settings.namespace);
-    this.latest = { errors: {}, nodesDown: [], dataChangedAt: now() };
+    this.latest = { errors: {}, nodesDown: [], dataChangedAt: clocks.steadyNow() };
+    this.freshness = new MarketDataFreshness(clocks);
     this.checks = {
       consul: () => this.readConsul(),
       nomad: () => this.readNomad(),
@@ -89,9 +96,13 @@ export class HealthObserver {
 
   /** Runs one health check, and returns its error message, or undefined if it passes. */
   private async check(id: string): Promise<string | undefined> {
-    const error = await this.checks[id]().then(() => undefined, describeError);
-    if (error && isDataPlaneCheck(id)) this.dataPlaneDownAt = this.now();
-    return error;
+    const error = await this.checks[id]().then(
+      () => undefined,
+      (failure: unknown) => failure,
+    );
+    this.failures[id] = error;
+    if (error && isDataPlaneCheck(id)) this.dataPlaneDownAt = this.clocks.steadyNow();
+    return error ? describeError(error) : undefined;
   }
 
   /** Returns whether every health check has finished at least once. */
@@ -112,8 +123,8 @@ export class HealthObserver {
    * down.
    */
   isOrphaned(): boolean {
-    const { consul = "", nomad = "" } = this.latest.errors;
-    return consul.endsWith("answered 403") && nomad.startsWith("ENOENT");
+    const { consul, nomad } = this.failures;
+    return isForbidden(consul) && (nomad as NodeJS.ErrnoException | undefined)?.code === "ENOENT";
   }
 
   private async readConsul(): Promise<void> {
@@ -138,7 +149,7 @@ export class HealthObserver {
     const { status, text } = await this.switches.request("GET", key, "consistent");
     if (status === 404) return undefined;
     const entry = tryParseJson<KvEntry[]>(text)?.[0];
-    if (status !== 200 || entry === undefined) throw new Error(`GET of ${key} answered ${status}`);
+    if (status !== 200 || entry === undefined) throw new HttpStatusError(status, `GET of ${key} answered ${status}`);
     return entry;
   }
 
@@ -168,11 +179,11 @@ export class HealthObserver {
       .map((row) => row.last_seen_at)
       .join();
     if (timestamps !== this.dataTimestamps) {
-      this.latest.dataChangedAt = this.now();
+      this.latest.dataChangedAt = this.clocks.steadyNow();
       this.latest.dataAdvanced = this.dataTimestamps !== "";
     }
     this.dataTimestamps = timestamps;
-    this.latest.fresh = hasFreshMarketData(rows, this.now());
+    this.latest.fresh = this.freshness.check(rows);
   }
 
   private async readKillSwitch(): Promise<void> {

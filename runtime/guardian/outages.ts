@@ -52,7 +52,7 @@ const listIds = (ids: readonly string[]): { causes: string; symptoms: string } =
 
 export class OutageMonitor {
   private readonly settings: OutageDetectionSettings;
-  private readonly now: () => number;
+  private readonly steadyNow: () => number;
   private readonly delayMs: number;
   private findings: OutageFinding[] = [];
   trading: ReturnType<typeof judgeNomadWorkerHealth> | undefined;
@@ -70,19 +70,19 @@ export class OutageMonitor {
 
   constructor(
     private readonly context: OutageContext,
-    { now }: ClockAndLogger,
+    { steadyNow }: ClockAndLogger,
   ) {
     this.settings = context.observer.settings.outages;
-    this.now = now;
+    this.steadyNow = steadyNow;
     // Shorten the alert delay by a quarter of the check interval, so that the time that the first failed check took
     // does not postpone the alert by another interval.
     this.delayMs = this.settings.pageAfterMs - this.settings.checkIntervalMs / 4;
-    this.dataExpectedSince = this.legacyUnleasedSince = now();
+    this.dataExpectedSince = this.legacyUnleasedSince = steadyNow();
   }
 
   evaluate(): void {
     const { observer, pages, ledger } = this.context;
-    const [seen, now, downtime] = [observer.latest, this.now(), observer.claims.isInDowntime()];
+    const [seen, now, downtime] = [observer.latest, this.steadyNow(), observer.claims.isInDowntime()];
     const legacy = seen.owner === undefined ? undefined : this.trackLegacyWorker(seen);
     const expected =
       legacy && seen.owner === "legacy" ? legacy : { lease: seen.owner !== undefined, data: seen.owner === "nomad" };
@@ -161,7 +161,7 @@ export class OutageMonitor {
   }
 
   private formatResolution({ kind, since, history }: AlertMessageWithHistory): Partial<AlertMessage> {
-    const resolved = `Resolved after ${Math.round((this.now() - since) / 1_000)} s: ${history.join(", ")}.`;
+    const resolved = `Resolved after ${Math.round((this.steadyNow() - since) / 1_000)} s: ${history.join(", ")}.`;
     return { summary: kind === "one-worker" ? "A worker runs again." : resolved, facts: listIds(history) };
   }
 
@@ -192,10 +192,10 @@ export class OutageMonitor {
     for (const id of own.uptimeMs < NODE_RECOVERY_MS ? [...down, `node:${own.node}`] : down)
       this.reboots.set(id, { since: this.reboots.get(id)?.since ?? now, seenAt: now });
     return [...this.reboots].flatMap(([id, { since, seenAt }]): PlannedDisruption[] => {
-      if (Math.abs(now - seenAt) > NODE_RECOVERY_MS) this.reboots.delete(id);
+      if (now - seenAt > NODE_RECOVERY_MS) this.reboots.delete(id);
       if (!this.context.pages.hasSilence(`${OUTAGE_PAGE_ID}:${id}`)) return [];
       if (id === `node:${this.context.findDataNode()}`) return ["silenced-data-node"];
-      return Math.abs(now - since) <= NODE_RECOVERY_MS ? ["silenced-node"] : [];
+      return now - since <= NODE_RECOVERY_MS ? ["silenced-node"] : [];
     });
   }
 
@@ -216,7 +216,7 @@ export class OutageMonitor {
     const { owner, leaseHeld = false, fresh = false, dataChangedAt } = seen;
     const { memory } = this.context;
     const owns = owner === "legacy";
-    if (!owns || leaseHeld) this.legacyUnleasedSince = this.now();
+    if (!owns || leaseHeld) this.legacyUnleasedSince = this.steadyNow();
     const runsWithoutLease = dataChangedAt > this.legacyUnleasedSince + this.settings.pageAfterMs;
     return (memory.legacy = {
       lease: owns && !runsWithoutLease && (memory.legacy?.lease || leaseHeld || this.isOpen("worker")),

@@ -37,7 +37,7 @@ interface NodeCheck {
 export function createPortGuardCheck(
   nodes: readonly string[],
   consul: GuardianCredentials["consul"],
-  now: () => number,
+  steadyNow: () => number,
   pages: PageStore,
 ): () => Promise<void> {
   async function readState(node: string): Promise<Fault | "guarded"> {
@@ -53,7 +53,7 @@ export function createPortGuardCheck(
     return passes(`service:${PORT_GUARD_SERVICE}`) ? "guarded" : "lost";
   }
 
-  return createThrottledCheck([PORT_GUARD_SERVICE], CHECK_INTERVAL_MS, now, async () => {
+  return createThrottledCheck([PORT_GUARD_SERVICE], CHECK_INTERVAL_MS, steadyNow, async () => {
     const states = new Map(await Promise.all(nodes.map(async (node) => [node, await readState(node)] as const)));
     for (const fault of ["lost", "unread"] as const) {
       const page = `port-guard:${fault}`;

@@ -52,22 +52,26 @@ export function reportPositionMismatches(
   exclude: readonly string[],
 ): void {
   const { positions, unsettled, errors } = comparison;
+  const unsettledSymbols = new Set(unsettled.map(({ symbol }) => symbol));
   const differences = positions
     .filter(({ verdict }) => verdict === "differs")
     // An unsettled order confirms the difference that it has left, so both share a message.
-    .map((it) => toCondition(it, unsettled.some(({ symbol }) => symbol === it.symbol) ? 0 : CONFIRM_AFTER_MS));
+    .map((it) => toCondition(it, unsettledSymbols.has(it.symbol) ? 0 : CONFIRM_AFTER_MS));
   const orders = unsettled.map((order): AlertCondition => ({
     key: `order:${order.symbol}:${order.kind}:${order.tradeId}`,
     severity: "critical",
     summary: describeUnsettledOrder(order),
   }));
   // A position with an order in flight does not count as matching the exchange, so its alert condition stays open.
-  const unequal = positions.filter(({ verdict }) => verdict !== "equal").map(({ symbol, side }) => `${symbol} ${side}`);
+  const unequal = new Set(
+    positions.filter(({ verdict }) => verdict !== "equal").map(({ symbol, side }) => `${symbol} ${side}`),
+  );
+  const excluded = new Set(exclude.map(toExchangeSymbol));
   const hasEnded = (key: string): boolean => {
     if (isOrder(key)) return errors.app === undefined;
     return (
       isPositionComparisonComplete(comparison) &&
-      (key ? !unequal.includes(sideOf(key)) : unequal.length + unsettled.length === 0)
+      (key ? !unequal.has(sideOf(key)) : unequal.size + unsettled.length === 0)
     );
   };
   pages.report(BOOKS_PAGE, [...differences, ...orders], {
@@ -75,7 +79,7 @@ export function reportPositionMismatches(
     format: (conditions) => ({ summary: formatFaults(conditions), facts: { condition: "books" } }),
     describeRecovery: (key, { history }) => {
       const [symbol] = key.split(":");
-      if (exclude.map(toExchangeSymbol).includes(symbol))
+      if (excluded.has(symbol))
         return `No longer compared: ${symbol}, which positions.exclude lists. It may still differ.`;
       const symbols = [...new Set(history.map((it) => it.split(":")[Number(isOrder(it))]))].sort();
       const names = joinWithLimit(symbols, MAX_NAMED.symbols, ", ") || "the app's books";

@@ -1,5 +1,6 @@
 /** Compares the app's positions with the exchange's through each API replica (docs/guides/trading.md#positions). */
 import { describeError } from "../shared/errors";
+import { isForbidden } from "../shared/http";
 import type { AllocationWithPorts } from "../shared/nomad-types";
 import { formatPositionSize, toExchangeSymbol, type PositionComparison } from "../shared/position-comparison";
 import { isRunningAllocation } from "./allocations";
@@ -49,11 +50,11 @@ export class PositionMonitor {
     memory: PersistedMonitorState,
   ) {
     this.state = memory.positions ??= {};
-    this.rejections = new ExchangeRejectionMonitor(pages, runtime.now);
-    this.checkIfDue = createThrottledCheck(["positions"], CHECK_INTERVAL_MS, runtime.now, () =>
+    this.rejections = new ExchangeRejectionMonitor(pages, runtime.steadyNow);
+    this.checkIfDue = createThrottledCheck(["positions"], CHECK_INTERVAL_MS, runtime.steadyNow, () =>
       this.compare().catch((error: unknown) => {
         this.latest = undefined;
-        this.reportUnread([], describeError(error));
+        this.reportUnread([], describeError(error), isForbidden(error));
       }),
     );
   }
@@ -72,7 +73,7 @@ export class PositionMonitor {
     const replicas = await this.listReplicas(settings);
     const readings = await Promise.all(
       replicas.map((replica) =>
-        readPositionsFromReplica(replica, { apiToken, exclude: settings.exclude }, this.runtime.now),
+        readPositionsFromReplica(replica, { apiToken, exclude: settings.exclude }, this.runtime.steadyNow),
       ),
     );
     if (this.pauseInDowntime()) return;
@@ -125,24 +126,29 @@ export class PositionMonitor {
     Object.assign(this.state, { hasKey: undefined, isLive: undefined, known: undefined });
   }
 
-  private record(comparison: PositionComparison, at: number, { exclude }: PositionComparisonSettings): void {
+  private record(comparison: PositionComparison, receivedAt: number, { exclude }: PositionComparisonSettings): void {
     const { state } = this;
     state.hasKey = true;
     state.isLive = comparison.isLive ?? state.isLive;
     reportPositionMismatches(this.pages, comparison, exclude);
-    if (isPositionComparisonComplete(comparison)) this.comparedAt = at;
+    if (isPositionComparisonComplete(comparison)) this.comparedAt = receivedAt;
     if (isPositionComparisonComplete(comparison) || !this.latest) this.latest = comparison;
     if (comparison.errors.exchange !== undefined) return;
     const positions = comparison.positions.flatMap(({ symbol, side, exchange: size }) =>
       size ? [{ symbol, side, size }] : [],
     );
+    const at = this.runtime.now() - (this.runtime.steadyNow() - receivedAt);
     this.known = { at, positions };
     const isSame = JSON.stringify(positions) === JSON.stringify(state.known?.positions);
     if (!isSame || Math.abs(at - (state.known?.at ?? 0)) >= STORE_TIME_EVERY_MS) state.known = this.known;
   }
 
-  /** Warns that the positions cannot be compared. @param otherCause the cause to name if no reading has an error */
-  private reportUnread(readings: readonly ReplicaPositionsResult[], otherCause: string): void {
+  /**
+   * Warns that the positions cannot be compared.
+   * @param otherCause the cause to name if no reading has an error
+   * @param isDenied whether the guardian's token lacks a permission
+   */
+  private reportUnread(readings: readonly ReplicaPositionsResult[], otherCause: string, isDenied = false): void {
     const causes = readings.flatMap(({ error, comparison }) => [
       ...(error ? [error] : []),
       ...Object.entries(comparison?.errors ?? {}).map(([source, text]) => `the ${source}: ${text}`),
@@ -150,7 +156,7 @@ export class PositionMonitor {
     const texts = [...new Set(causes.length > 0 ? causes : [otherCause])].map((it) => it.slice(0, MAX_ERROR_LENGTH));
     const fix = readings.some(({ isOutdated }) => isOutdated)
       ? "gvfx deploy app"
-      : otherCause.endsWith("answered 403")
+      : isDenied
         ? "gvfx deploy foundation"
         : "run gvfx trading status, and compare them at the exchange";
     const summary =
@@ -187,7 +193,7 @@ export class PositionMonitor {
       positions: latest?.positions ?? [],
       differing: differing.length > 0 || (latest && isPositionComparisonComplete(latest)) ? differing : undefined,
       unsettled: latest && latest.errors.app === undefined ? latest.unsettled.length : undefined,
-      ageSeconds: comparedAt === undefined ? undefined : Math.max(0, this.runtime.now() - comparedAt) / 1_000,
+      ageSeconds: comparedAt === undefined ? undefined : (this.runtime.steadyNow() - comparedAt) / 1_000,
     };
   }
 }

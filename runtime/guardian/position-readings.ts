@@ -8,7 +8,7 @@ import { comparePositions, type PositionComparison } from "../shared/position-co
 export interface ReplicaPositionsResult {
   readonly allocation: string;
   readonly node: string;
-  /** When the response arrived, by the guardian's clock. */
+  /** When the response arrived, by the guardian's steady clock. */
   readonly receivedAt: number;
   /** Absent if the replica returned no positions, or has no API key for the exchange. */
   readonly comparison?: PositionComparison;
@@ -26,12 +26,12 @@ export const isPositionComparisonComplete = ({ errors }: PositionComparison): bo
 export async function readPositionsFromReplica(
   { ID, NodeName, AllocatedResources }: AllocationWithPorts,
   { apiToken, exclude }: { apiToken: string; exclude: readonly string[] },
-  now: () => number,
+  steadyNow: () => number,
 ): Promise<ReplicaPositionsResult> {
   const finish = (result: Partial<ReplicaPositionsResult>): ReplicaPositionsResult => ({
     allocation: ID,
     node: NodeName ?? "an unknown node",
-    receivedAt: now(),
+    receivedAt: steadyNow(),
     ...result,
   });
   const [port] = AllocatedResources?.Shared.Ports ?? [];

@@ -31,14 +31,14 @@ export class ExchangeRejectionMonitor {
 
   constructor(
     private readonly pages: PageStore,
-    private readonly now: () => number,
+    private readonly steadyNow: () => number,
   ) {
-    this.startedAt = now();
+    this.startedAt = steadyNow();
   }
 
   /** Updates the alerts about requests that the exchange rejects. @param readings one for each running API replica */
   update(readings: readonly ReplicaPositionsResult[], isLive: boolean): void {
-    for (const { node } of readings) this.occupiedAt.set(node, this.now());
+    for (const { node } of readings) this.occupiedAt.set(node, this.steadyNow());
     const severity = isLive ? "critical" : "warning";
     for (const [rejection, subject] of Object.entries(SUBJECTS) as [ExchangeRejectionReason, string][]) {
       const nodes = readings.filter(({ comparison }) => comparison?.rejected === rejection).map(({ node }) => node);
@@ -67,7 +67,8 @@ export class ExchangeRejectionMonitor {
    * no API replica, because each has its own address and clock.
    */
   private hasRecovered(node: string, readings: readonly ReplicaPositionsResult[]): boolean {
-    const isVacated = !node || this.now() - (this.occupiedAt.get(node) ?? this.startedAt) >= NODE_VACATED_AFTER_MS;
+    const isVacated =
+      !node || this.steadyNow() - (this.occupiedAt.get(node) ?? this.startedAt) >= NODE_VACATED_AFTER_MS;
     const evidence = isVacated ? readings : readings.filter((it) => it.node === node);
     return evidence.length > 0 && evidence.every(isAccepted);
   }

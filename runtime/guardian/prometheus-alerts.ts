@@ -78,7 +78,7 @@ export class PrometheusAlertMonitor {
   constructor(
     private readonly settings: PrometheusSettings,
     private readonly pages: PageStore,
-    private readonly now: () => number,
+    private readonly steadyNow: () => number,
     private readonly readRules: typeof readPrometheusRules = readPrometheusRules,
   ) {}
 
@@ -96,13 +96,11 @@ export class PrometheusAlertMonitor {
     } catch (error) {
       failure = describeError(error);
     }
-    this.readableSince = new Map(rules.map(({ name }) => [name, this.readableSince.get(name) ?? this.now()]));
+    this.readableSince = new Map(rules.map(({ name }) => [name, this.readableSince.get(name) ?? this.steadyNow()]));
     this.reportFailure(failure);
-    for (const id of new Set([...alerts.map(({ page }) => page), ...this.pages.listIds("measured:")]))
-      this.reportPage(
-        id,
-        alerts.filter(({ page }) => page === id),
-      );
+    const byPage = groupBy(alerts, ({ page }) => page);
+    for (const id of new Set([...byPage.keys(), ...this.pages.listIds("measured:")]))
+      this.reportPage(id, byPage.get(id) ?? []);
   }
 
   private reportFailure(failure: string | undefined): void {
@@ -118,13 +116,13 @@ export class PrometheusAlertMonitor {
     const [, name] = id.split(":");
     if (alerts.length > 0) this.annotations.set(id, alerts[0].annotations);
     const { summary = id, help = "", group_summary: title } = this.annotations.get(id) ?? {};
-    const isWarm = Math.abs(this.now() - (this.readableSince.get(name) ?? this.now())) >= WARM_UP_MS;
+    const isWarm = this.steadyNow() - (this.readableSince.get(name) ?? Infinity) >= WARM_UP_MS;
+    const keys = new Set(alerts.map(({ key }) => key));
     this.pages.report(id, alerts.filter(({ state }) => state === "firing").map(toCondition), {
       kind: "measured",
       resolveAfterMs: this.settings.rules[name]?.resolveAfterMs,
       // A pending alert has not ended: a new Prometheus starts the rule's `for` again.
-      describeRecovery: (key) =>
-        isWarm && !alerts.some((alert) => alert.key === key) ? `Resolved: ${title ?? summary}` : undefined,
+      describeRecovery: (key) => (isWarm && !keys.has(key) ? `Resolved: ${title ?? summary}` : undefined),
       ...(title && {
         hasCommonCause: true,
         minIntervalMs: GROUP_INTERVAL_MS,
@@ -132,6 +130,16 @@ export class PrometheusAlertMonitor {
       }),
     });
   }
+}
+
+/** Like `Map.groupBy`, which Node 20 lacks. */
+function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): Map<string, T[]> {
+  const groups = new Map<string, T[]>();
+  for (const item of items) {
+    const key = keyOf(item);
+    if (!groups.get(key)?.push(item)) groups.set(key, [item]);
+  }
+  return groups;
 }
 
 function addKeys(alert: PrometheusAlert): KeyedAlert {
@@ -158,11 +166,13 @@ function toCondition({ key, labels, annotations = {} }: KeyedAlert): AlertCondit
 /** Lists feeds, grouped by their trading pairs: "ticker, trades of BTC-USDT, ETH-USDT; funding of BTC-USDT". */
 function nameFeeds(conditions: readonly AlertCondition[]): string {
   const series = conditions.map(({ key = "" }) => key.split(":"));
-  const feedsByPairs = new Map<string, string[]>();
-  for (const feed of new Set(series.map(([name]) => name).sort())) {
-    const pairs = series.flatMap(([name, pair]) => (name === feed ? [pair] : []));
-    const key = pairs.sort().join(", ");
-    feedsByPairs.set(key, [...(feedsByPairs.get(key) ?? []), feed]);
-  }
+  const byFeed = groupBy(series, ([feed]) => feed);
+  const namePairs = (feed: string): string =>
+    byFeed
+      .get(feed)!
+      .map(([, pair]) => pair)
+      .sort()
+      .join(", ");
+  const feedsByPairs = groupBy([...byFeed.keys()].sort(), namePairs);
   return [...feedsByPairs].map(([pairs, feeds]) => `${feeds.join(", ")} of ${pairs}`).join("; ");
 }

@@ -34,7 +34,7 @@ const BACKOFF_FACTOR = 4;
 
 export class ReplicaRebalancer {
   private readonly nomad: NomadClient;
-  private readonly now: () => number;
+  private readonly steadyNow: () => number;
   private readonly log: ClockAndLogger["log"];
   /** Time since which a job's replicas have been on one node and movable, by job ID. */
   private readonly colocatedSince = new Map<string, number>();
@@ -54,14 +54,14 @@ export class ReplicaRebalancer {
   constructor(
     private readonly settings: RebalanceSettings & { namespace: string },
     nomad: NomadConnection,
-    { now, log }: ClockAndLogger,
+    { steadyNow, log }: ClockAndLogger,
     private readonly isProcedureActive: () => Promise<boolean>,
   ) {
     this.nomad = new NomadClient(nomad, settings.namespace);
-    this.now = now;
+    this.steadyNow = steadyNow;
     this.log = log;
     this.moves = new Map(settings.ids.map((id) => [id, 0]));
-    this.check = createThrottledCheck(settings.ids, settings.checkIntervalMs, now, (id) => this.checkJob(id));
+    this.check = createThrottledCheck(settings.ids, settings.checkIntervalMs, steadyNow, (id) => this.checkJob(id));
   }
 
   private async checkJob(id: string): Promise<void> {
@@ -70,7 +70,7 @@ export class ReplicaRebalancer {
       if (!move) return void this.colocatedSince.delete(id);
       const { copy, nodes } = move;
       const { settledMs, longestPauseMs } = this.settings;
-      const now = this.now();
+      const now = this.steadyNow();
       const since = this.colocatedSince.get(id) ?? now;
       this.colocatedSince.set(id, since);
       // Count only the replica moves since a node last changed its status or eligibility. An earlier move is no failed

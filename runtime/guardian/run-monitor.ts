@@ -27,9 +27,9 @@ export class PeriodicRunMonitor {
   ) {}
 
   async check(): Promise<void> {
-    const { now, log } = this.runtime;
-    if (Math.abs(now() - this.checkedAt) < CHECK_INTERVAL_MS) return;
-    this.checkedAt = now();
+    const { steadyNow, log } = this.runtime;
+    if (steadyNow() - this.checkedAt < CHECK_INTERVAL_MS) return;
+    this.checkedAt = steadyNow();
     await this.reportRuns().catch((error: unknown) =>
       log("warning", `the periodic jobs' runs cannot be read: ${describeError(error)}`),
     );
@@ -62,7 +62,7 @@ export class PeriodicRunMonitor {
     const allocations = await this.nomad.listPeriodicAllocations<PeriodicJobAllocation>(ids);
     const unplaced = await this.findUnplaced(ids);
     const placed = ids.filter((id) => !unplaced.some(({ job }) => job === id));
-    for (const { job, problem, isReported, hasOwnError } of [
+    for (const { job, problem, cause, isReported, hasOwnError } of [
       ...unplaced,
       ...findLastFinishedPeriodicRuns(allocations, placed),
     ]) {
@@ -70,7 +70,7 @@ export class PeriodicRunMonitor {
       if (problem === undefined) this.pages.resolve(id, `Resolved: a run of ${job} has completed`);
       else if (!(isReported && hasOwnError))
         this.pages.raise(id, "failed-run", {
-          key: fingerprintFailureCause(problem.replace(/^.*? failed on \S+ /, "")),
+          key: fingerprintFailureCause(cause ?? problem),
           severity: isReported ? "warning" : this.jobs[job],
           summary: `${problem}. See: gvfx logs ${job}`,
           facts: { job },

@@ -4,14 +4,16 @@
  */
 import { sendHttpRequest, tryParseJson, type HttpResponse } from "../shared/http";
 import { describeError } from "../shared/errors";
+import type { Clocks } from "./clock-and-logger";
 import { DuplicateWorkerDetector, type MarketDataSourceStatus } from "./monitor-passes";
 import {
   findFailedIngestionRunIds,
-  hasFreshMarketData,
+  MarketDataFreshness,
   findUnresolvedRetryQueueItemIds,
   type RetryQueueItem,
   type IngestionRun,
 } from "./ingestion-runs";
+import { EventAges } from "./timestamp-ages";
 import type { RollbackTriggerSample } from "./verdict";
 
 export interface SamplerSettings {
@@ -52,17 +54,17 @@ const DNS_RESOLVER_ERROR_CODES = new Set([
  */
 export async function convertProbeToRollbackTriggerSample(
   answer: Promise<HttpResponse>,
-  now: () => number,
+  steadyNow: () => number,
 ): Promise<{ sample: RollbackTriggerSample; text: string | undefined }> {
   try {
     const { status, text } = await answer;
-    const at = now();
+    const at = steadyNow();
     if (status >= 200 && status < 300) return { sample: { at, error: false }, text };
     if (status >= 500) return { sample: { at, error: true }, text: undefined };
     return { sample: { at, missing: `answered ${status}, which says nothing of its health` }, text: undefined };
   } catch (error) {
     const code = String((error as { code?: string }).code);
-    const at = now();
+    const at = steadyNow();
     return {
       sample: DNS_RESOLVER_ERROR_CODES.has(code)
         ? { at, missing: `its name cannot be resolved here (${code})` }
@@ -75,38 +77,45 @@ export async function convertProbeToRollbackTriggerSample(
 export class RollbackTriggerSampler {
   private readonly authorization: { authorization: string };
   private readonly passes: DuplicateWorkerDetector;
+  private readonly freshness: MarketDataFreshness;
+  private readonly retryAges: EventAges;
   private statusUnreadable = false;
 
   constructor(
     private readonly settings: SamplerSettings,
     secrets: { apiToken: string },
-    private readonly now: () => number,
+    private readonly clocks: Clocks,
   ) {
     this.authorization = { authorization: `Bearer ${secrets.apiToken}` };
     this.passes = new DuplicateWorkerDetector(settings.monitorIntervalMs);
+    this.freshness = new MarketDataFreshness(clocks);
+    this.retryAges = new EventAges(clocks);
   }
 
   /** Probes two endpoints of the app's API: /health, and /data-sources/status, which reads from the database. */
   async probeApi(): Promise<{ samples: RollbackTriggerSample[]; fresh: boolean }> {
     const { api, probeTimeoutMs, readTimeoutMs } = this.settings;
     const [health, status] = await Promise.all([
-      convertProbeToRollbackTriggerSample(sendHttpRequest(`${api}/health`, { timeoutMs: probeTimeoutMs }), this.now),
+      convertProbeToRollbackTriggerSample(
+        sendHttpRequest(`${api}/health`, { timeoutMs: probeTimeoutMs }),
+        this.clocks.steadyNow,
+      ),
       convertProbeToRollbackTriggerSample(
         sendHttpRequest(`${api}/data-sources/status`, { headers: this.authorization, timeoutMs: readTimeoutMs }),
-        this.now,
+        this.clocks.steadyNow,
       ),
     ]);
     const rows = tryParseJson<(MarketDataSourceStatus | null)[]>(status.text ?? "");
     this.statusUnreadable = !Array.isArray(rows);
-    if (Array.isArray(rows)) this.passes.observe(rows, this.now());
-    return { samples: [health.sample, status.sample], fresh: hasFreshMarketData(rows, this.now()) };
+    if (Array.isArray(rows)) this.passes.observe(rows, this.clocks.steadyNow());
+    return { samples: [health.sample, status.sample], fresh: this.freshness.check(rows) };
   }
 
   async probeRlService(): Promise<RollbackTriggerSample> {
     return (
       await convertProbeToRollbackTriggerSample(
         sendHttpRequest(`${this.settings.rlService}/health`, { timeoutMs: this.settings.probeTimeoutMs }),
-        this.now,
+        this.clocks.steadyNow,
       )
     ).sample;
   }
@@ -124,9 +133,9 @@ export class RollbackTriggerSampler {
       this.readRuns(Math.max(windowsMs.duplicates, windowsMs.failures)),
       this.readRetries(),
     ]);
-    const at = this.now();
+    const [now, at] = [this.clocks.now(), this.clocks.steadyNow()];
     const proven =
-      fresh || ("rows" in runs && runs.rows.some((run) => Date.parse(run.started_at) > at - windowsMs.duplicates));
+      fresh || ("rows" in runs && runs.rows.some((run) => Date.parse(run.started_at) > now - windowsMs.duplicates));
     const runsMissing: string | undefined =
       "missing" in runs
         ? runs.missing
@@ -152,12 +161,13 @@ export class RollbackTriggerSampler {
             at,
             count:
               findUnresolvedRetryQueueItemIds(items, {
-                now: at,
+                now,
+                ageOf: this.retryAges.observe(items.map(({ created_at }) => Date.parse(created_at ?? ""))),
                 windowMs: windowsMs.failures,
                 lookBackMs: this.settings.lookBackMs,
               }).length +
               findFailedIngestionRunIds(rows, {
-                now: at,
+                now,
                 windowMs: windowsMs.failures,
                 timeoutMs: this.settings.runTimeoutMs,
               }).length,
@@ -170,7 +180,7 @@ export class RollbackTriggerSampler {
    * window.
    */
   private async readRuns(windowMs: number): Promise<{ rows: IngestionRun[] } | { missing: string }> {
-    const from = this.now() - windowMs - this.settings.runTimeoutMs;
+    const from = this.clocks.now() - windowMs - this.settings.runTimeoutMs;
     const rows: IngestionRun[] = [];
     for (let page = 1; page <= MAX_PAGES; page += 1) {
       const answer = await this.read<{ data?: IngestionRun[] }>(

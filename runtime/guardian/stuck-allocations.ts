@@ -42,18 +42,18 @@ export class StuckAllocationReplacer {
     private readonly isInDowntime: () => Promise<boolean>,
   ) {
     this.nomad = new NomadClient(nomad, namespace);
-    this.checkJobs = createThrottledCheck(ids, checkIntervalMs, runtime.now, (id) => this.checkJob(id));
+    this.checkJobs = createThrottledCheck(ids, checkIntervalMs, runtime.steadyNow, (id) => this.checkJob(id));
   }
 
   private async checkJob(job: string): Promise<void> {
-    const { now, log } = this.runtime;
+    const { steadyNow, log } = this.runtime;
     // The guardian's other checks report an unreachable Nomad.
     const stuck = (await this.nomad.allocations(job).catch(() => [])).filter(isStuck);
-    const since = new Map(stuck.map(({ ID }) => [ID, this.stuckSince.get(job)?.get(ID) ?? now()]));
+    const since = new Map(stuck.map(({ ID }) => [ID, this.stuckSince.get(job)?.get(ID) ?? steadyNow()]));
     this.stuckSince.set(job, since);
     for (const [id, seenAt] of since) {
       try {
-        if (now() - seenAt < STUCK_AFTER_MS || (await this.isInDowntime())) continue;
+        if (steadyNow() - seenAt < STUCK_AFTER_MS || (await this.isInDowntime())) continue;
         since.delete(id);
         await this.nomad.stopAllocation(id);
         log("warning", `${job}: allocation ${id.slice(0, 8)} did not start after its node's restart, and is replaced`);

@@ -56,7 +56,7 @@ interface NodeRetryState {
 
 export class SystemJobRescheduler {
   private readonly nomad: NomadClient;
-  private readonly now: () => number;
+  private readonly steadyNow: () => number;
   private readonly log: ClockAndLogger["log"];
   readonly check: () => Promise<void>;
   /** Retry state, by job ID and node ID. */
@@ -71,13 +71,13 @@ export class SystemJobRescheduler {
   constructor(
     private readonly settings: SystemJobSettings & { namespace: string },
     nomad: NomadConnection,
-    { now, log }: ClockAndLogger,
+    { steadyNow, log }: ClockAndLogger,
     private readonly pages: PageStore,
   ) {
     this.nomad = new NomadClient(nomad, settings.namespace);
-    this.now = now;
+    this.steadyNow = steadyNow;
     this.log = log;
-    this.check = createThrottledCheck(settings.ids, settings.checkIntervalMs, now, (id) => this.checkJob(id));
+    this.check = createThrottledCheck(settings.ids, settings.checkIntervalMs, steadyNow, (id) => this.checkJob(id));
     this.retryStates = new Map(settings.ids.map((id) => [id, new Map()]));
     this.evaluations = new Map(settings.ids.map((id) => [id, 0]));
   }
@@ -134,7 +134,7 @@ export class SystemJobRescheduler {
 
   /** Deletes the retry state of nodes that have no allocation, or on which the job has run for `longestPauseMs`. */
   private pruneRetryStates(id: string, newest: readonly Allocation[]): void {
-    const now = this.now();
+    const now = this.steadyNow();
     const places = this.retryStatesForJob(id);
     for (const [key, retry] of places) {
       const allocation = newest.find(({ NodeID }) => NodeID === key);
@@ -163,7 +163,7 @@ export class SystemJobRescheduler {
   /** Evaluates the job once if a retry is due for any node on which it is not running. */
   private async evaluateIfDue(id: string, missing: readonly MissingPlacement[]): Promise<void> {
     const { longestPauseMs } = this.settings;
-    const now = this.now();
+    const now = this.steadyNow();
     const due = missing
       .map((placement) => ({ lost: placement, place: this.retryStateOf(id, placement.node) }))
       .filter(({ place }) => now >= place.dueAt);
@@ -194,7 +194,7 @@ export class SystemJobRescheduler {
     const conditions = missing.flatMap((placement) => {
       const retry = this.retryStateOf(id, placement.node);
       const openKey = open.findLast((key) => key === "" || key.startsWith(`${placement.name}:`));
-      const hasNotHelped = retry.tries >= alertAfter && this.now() >= retry.dueAt;
+      const hasNotHelped = retry.tries >= alertAfter && this.steadyNow() >= retry.dueAt;
       if (!hasNotHelped && openKey === undefined) return [];
       // Keep the alert's key if Nomad has garbage-collected the failed allocation, so that it does not notify again.
       const cause = placement.allocation && fingerprintFailureCause(describeAllocationFailure(placement.allocation));

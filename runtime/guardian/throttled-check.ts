@@ -7,16 +7,15 @@
 export function createThrottledCheck(
   ids: readonly string[],
   intervalMs: number,
-  now: () => number,
+  steadyNow: () => number,
   checkJob: (id: string) => Promise<void>,
 ): () => Promise<void> {
   let startedAt = -Infinity;
   let isRunning = false;
   return async () => {
-    // Use the absolute difference, so that setting the system clock back does not suspend the checks.
-    if (isRunning || Math.abs(now() - startedAt) < intervalMs) return;
+    if (isRunning || steadyNow() - startedAt < intervalMs) return;
     isRunning = true;
-    startedAt = now();
+    startedAt = steadyNow();
     try {
       await Promise.all(ids.map(checkJob));
     } finally {

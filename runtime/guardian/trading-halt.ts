@@ -58,9 +58,9 @@ export class TradingHaltEnforcer {
    * `HALT_CHECK_INTERVAL_MS`.
    */
   async check(): Promise<void> {
-    if (this.checking || (!this.halt && this.runtime.now() < this.nextIdleCheckAt)) return;
+    if (this.checking || (!this.halt && this.runtime.steadyNow() < this.nextIdleCheckAt)) return;
     this.checking = true;
-    this.nextIdleCheckAt = this.runtime.now() + this.settings.idleIntervalMs;
+    this.nextIdleCheckAt = this.runtime.steadyNow() + this.settings.idleIntervalMs;
     const problems: string[] = [];
     const note = (error: unknown) => void problems.push(describeError(error));
     try {

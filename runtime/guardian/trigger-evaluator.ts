@@ -37,7 +37,11 @@ export class RollbackTriggerEvaluator {
   evaluate(): void {
     for (const name of ROLLBACK_TRIGGER_NAMES) {
       const before = this.judgements[name]?.verdict;
-      const judgement = evaluateRollbackTrigger(this.settings.triggers[name], this.samples[name], this.runtime.now());
+      const judgement = evaluateRollbackTrigger(
+        this.settings.triggers[name],
+        this.samples[name],
+        this.runtime.steadyNow(),
+      );
       this.judgements[name] = judgement;
       const facts = {
         trigger: name,

@@ -22,7 +22,7 @@ export class RollbackTriggerSampleCollector {
     private readonly switches: CutoverSwitchTracker,
     private readonly claims: ProcedureClaimTracker,
   ) {
-    this.sources = new RollbackTriggerSampler(settings.sources, access, runtime.now);
+    this.sources = new RollbackTriggerSampler(settings.sources, access, runtime);
   }
 
   /** Samples the error ratios of the API and the RL service. Returns whether market data is arriving. */
@@ -70,7 +70,7 @@ export class RollbackTriggerSampleCollector {
     this.byTrigger[name] = samplesInWindow(
       this.byTrigger[name],
       this.settings.triggers[name].windowMs,
-      this.runtime.now(),
+      this.runtime.steadyNow(),
     );
   }
 }

@@ -8,6 +8,7 @@ import { describeError } from "../shared/errors";
 import type { NomadClient } from "../shared/nomad";
 import type { PageStore } from "./paging/store";
 import { createThrottledCheck } from "./throttled-check";
+import { EventAges } from "./timestamp-ages";
 
 const CHECK_INTERVAL_MS = 20_000;
 /**
@@ -22,33 +23,36 @@ const CLOSE_AFTER_MS = 3_600_000;
 export function createIpAllowlistCheck(
   job: string | undefined,
   nomad: NomadClient,
-  { now, log }: ClockAndLogger,
+  runtime: ClockAndLogger,
   pages: PageStore,
 ): () => Promise<void> {
+  const ages = new EventAges(runtime);
   const check = async (id: string): Promise<void> => {
-    const exited = (await nomad.allocations(id)).filter(({ TaskStates }) =>
+    const exits = (await nomad.allocations(id)).flatMap(({ NodeName, TaskStates }) =>
       Object.values(TaskStates ?? {})
         .flatMap(({ Events }) => Events ?? [])
-        .some(
-          ({ Time = 0, Details }) =>
-            Number(Details?.exit_code) === EXIT_IP_NOT_ALLOWLISTED && now() - Time / 1e6 < MAX_EVENT_AGE_MS,
-        ),
+        .filter(({ Details }) => Number(Details?.exit_code) === EXIT_IP_NOT_ALLOWLISTED)
+        .map(({ Time = 0 }) => ({ node: NodeName, at: Time / 1e6 })),
     );
+    const ageOf = ages.observe(exits.map(({ at }) => at));
+    const exited = new Set(exits.filter(({ at }) => ageOf(at) < MAX_EVENT_AGE_MS).map(({ node }) => node));
     for (const page of pages.listIds("egress:"))
-      if (!exited.some(({ NodeName }) => page === `egress:${NodeName}`))
+      if (!exited.has(page.slice("egress:".length)))
         pages.resolve(
           page,
           `No longer reported: ${page}. No worker has found an unlisted address there for an hour.`,
           CLOSE_AFTER_MS,
         );
-    for (const { NodeName: node } of exited) {
+    for (const node of exited) {
       const summary =
         `${node} has a public address that is not in egress.addresses: no worker can run there, ` +
         "and the exchange refuses the orders of its API. See: gvfx logs worker";
       pages.raise(`egress:${node}`, "egress", { severity: "critical", summary, facts: { node } });
     }
   };
-  return createThrottledCheck(job ? [job] : [], CHECK_INTERVAL_MS, now, (id) =>
-    check(id).catch((error: unknown) => log("warning", `the exits of ${id} cannot be read: ${describeError(error)}`)),
+  return createThrottledCheck(job ? [job] : [], CHECK_INTERVAL_MS, runtime.steadyNow, (id) =>
+    check(id).catch((error: unknown) =>
+      runtime.log("warning", `the exits of ${id} cannot be read: ${describeError(error)}`),
+    ),
   );
 }

@@ -47,7 +47,7 @@ export function samplesInWindow(
 /**
  * Evaluates a trigger against the samples in its window.
  * @param samples In chronological order.
- * @param now Milliseconds since the epoch.
+ * @param now By the samples' clock.
  */
 export function evaluateRollbackTrigger(
   trigger: RollbackTriggerRule,

@@ -1,9 +1,11 @@
 /** Pages while a node runs an outdated version of a system job (docs/decisions/0011-system-jobs.md). */
 import type { NomadClient } from "../shared/nomad";
 import { findVersionSkew, isNodeUpToDate, suggestSkewFix } from "../shared/version-skew";
+import type { Clocks } from "./clock-and-logger";
 import type { AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
 import { createThrottledCheck } from "./throttled-check";
+import { EventAges } from "./timestamp-ages";
 
 const CHECK_INTERVAL_MS = 15_000;
 /** Covers the time between a job's registration, or a node's return, and the evaluation that updates the node. */
@@ -13,7 +15,7 @@ const PAGE_AFTER_MS = 60_000;
 export function createVersionSkewCheck(
   { ids, namespace }: { readonly ids: readonly string[]; readonly namespace: string },
   nomad: NomadClient,
-  now: () => number,
+  clocks: Clocks,
   pages: PageStore,
 ): () => Promise<void> {
   const commands = {
@@ -21,6 +23,8 @@ export function createVersionSkewCheck(
     job: (id: string): string => `gvfx why ${id}`,
     evaluation: (id: string): string => `nomad job eval -namespace ${namespace} -force-reschedule ${id}`,
   };
+
+  const ages = new Map(ids.map((id) => [id, new EventAges(clocks)]));
 
   async function checkJob(id: string): Promise<void> {
     const page = `version-skew:${id}`;
@@ -32,7 +36,12 @@ export function createVersionSkewCheck(
       nomad.deployment(id),
     ]);
     const rollout = { job, allocations, nodes, deployment };
-    const conditions = findVersionSkew(rollout, now()).map((skew): AlertCondition => ({
+    // Derive Nomad's time from the rollout's last step, so that a wrong clock neither hides nor invents a stall.
+    const changes = allocations.map((it) => (it.DesiredStatus === "run" ? it.CreateTime : it.ModifyTime));
+    const steps = [deployment?.CreateTime ?? 0, ...changes].map((nanoseconds) => nanoseconds / 1e6);
+    const lastStep = Math.max(...steps);
+    const now = lastStep + ages.get(id)!.observe(steps)(lastStep);
+    const conditions = findVersionSkew(rollout, now).map((skew): AlertCondition => ({
       key: skew.node,
       severity: "critical",
       summary: `${skew.summary}. Fix: ${suggestSkewFix(skew, namespace, commands)}`,
@@ -51,5 +60,5 @@ export function createVersionSkewCheck(
   }
 
   // A failed check leaves the page as it is. The guardian's other checks report that Nomad cannot be read.
-  return createThrottledCheck(ids, CHECK_INTERVAL_MS, now, (id) => checkJob(id).catch(() => undefined));
+  return createThrottledCheck(ids, CHECK_INTERVAL_MS, clocks.steadyNow, (id) => checkJob(id).catch(() => undefined));
 }

@@ -29,6 +29,18 @@ export interface HttpResponse {
   retryAfter?: string;
 }
 
+/** A response with an unexpected status. */
+export class HttpStatusError extends Error {
+  constructor(
+    readonly status: number,
+    message: string,
+  ) {
+    super(message);
+  }
+}
+
+export const isForbidden = (error: unknown): boolean => error instanceof HttpStatusError && error.status === 403;
+
 /**
  * Sends an HTTP request, and returns the response regardless of its status.
  * @throws If no complete response arrives within the timeout.

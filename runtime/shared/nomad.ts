@@ -1,6 +1,6 @@
 /** The Nomad API client of the guardian and the backup. It authenticates with the task's workload identity. */
 import { requireEnvVariable } from "./environment";
-import { sendHttpRequest, tryParseJson, type HttpResponse } from "./http";
+import { HttpStatusError, sendHttpRequest, tryParseJson, type HttpResponse } from "./http";
 import type {
   Allocation,
   AllocationWithPorts,
@@ -42,13 +42,10 @@ export function buildNomadRequest(
   };
 }
 
-export class NomadResponseError extends Error {
-  constructor(
-    readonly status: number,
-    method: string,
-    path: string,
-  ) {
+export class NomadResponseError extends HttpStatusError {
+  constructor(status: number, method: string, path: string) {
     super(
+      status,
       `Nomad answered ${status} to ${method} ${path}${status === 403 ? ": the job's policy lacks this permission; deploy foundation" : ""}`,
     );
   }

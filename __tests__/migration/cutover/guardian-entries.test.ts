@@ -17,7 +17,7 @@ test("reading the guardian's ledger returns the entries since a given time plus 
   const written = new CutoverLedgerWriter(
     { folder: GUARDIAN_LEDGER_PATH_PREFIX, namespace: "gvfx", writer: "8a3f" },
     { address, token: "" },
-    { now: () => now, log: () => undefined },
+    { now: () => now, steadyNow: () => now, log: () => undefined },
   );
   for (let n = 0; n < 5; n++) {
     written.append("summary", { verdict: "pass", apiErrorRatio: `pass: round ${n}` });
