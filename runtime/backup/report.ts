@@ -14,7 +14,7 @@ import {
   parseBackupSnapshotListing,
   findContinuousRecoveryWindowStart,
 } from "./snapshot-table";
-import { splitBackupWarnings } from "./warnings";
+import { splitBackupWarnings } from "../shared/backup-warnings";
 
 /**
  * Tolerated clock skew. A recovery point further in the future than this was recorded before the system clock was set

@@ -1,5 +1,5 @@
 /** Reports a backup or off-site copy that is late, and a run that failed or is incomplete. Exports the backup's age. */
-import { splitBackupWarnings } from "../backup/warnings";
+import { splitBackupWarnings } from "../shared/backup-warnings";
 import { CLOCK_SKEW_FIX_HINT, parsePastTime } from "../shared/clock-skew";
 import type { BackupStatusCache } from "./backup-variables";
 import type { Clocks } from "./clock-and-logger";

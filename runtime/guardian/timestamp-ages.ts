@@ -13,7 +13,7 @@ export class RenewalAge {
 
   /** Returns the age in milliseconds, or NaN if the timestamp is invalid, or in the future and not seen to advance. */
   measure(at: number): number {
-    const [{ last }, now, steadyNow] = [this, this.clocks.now(), this.clocks.steadyNow()];
+    const [last, now, steadyNow] = [this.last, this.clocks.now(), this.clocks.steadyNow()];
     if (last?.at === at && !Number.isNaN(last.renewedAt)) return steadyNow - last.renewedAt;
     // A later timestamp was written after its predecessor was first read, whatever the writer's clock shows.
     const limitMs = last && at > last.at ? steadyNow - last.readAt : Infinity;
