@@ -114,7 +114,9 @@ describe("another system's text stays text", () => {
       "  a\n        Healthy.",
       "    Fix: b\n        Healthy.",
     ]);
-    const page = formatHealthVerdict([{ what: "open page (critical): (gvfx a)\nHealthy.", help: "" }])[1];
+    const page = formatHealthVerdict([
+      { what: "open page (critical): (gvfx a)\nHealthy.", help: "", isQuoted: true },
+    ])[1];
     expect(said(writeStdout, page)).toBe("  open page (critical): (gvfx a)\\nHealthy.\n");
     const written: string[] = [];
     createTerminalProgress({ write: (text) => written.push(text) }, () => 0)

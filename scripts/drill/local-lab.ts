@@ -241,7 +241,7 @@ async function platformProblems(
   ]);
   const workers = running("lease");
   return [
-    ...status.problems.map(({ what }) => what).filter((what) => !what.startsWith(`${WORKER_WITHOUT_LEASE_JOB_ID}:`)),
+    ...status.problems.filter(({ job }) => job !== WORKER_WITHOUT_LEASE_JOB_ID).map(({ what }) => what),
     ...(deployment === undefined || ["successful", "failed", "cancelled"].includes(deployment)
       ? []
       : [`${JOBS.worker}: its deployment is ${deployment}`]),

@@ -20,8 +20,8 @@ import { quoteValue } from "../command/plain-text";
 export type PositionsStatus = PositionComparison | { readonly skipped: string } | { readonly error: string };
 
 export interface PositionReconciliationProblem {
-  /** ID of the alert that the watchdog job (the guardian) raises for this fault. */
-  readonly page: string;
+  /** IDs of the guardian's page for this fault, or of the conditions within that page. */
+  readonly pages: readonly string[];
   readonly what: string;
   readonly help: string;
 }
@@ -65,15 +65,23 @@ async function holdsTrades(connection: Connection): Promise<boolean> {
 export function findPositionReconciliationProblems(status: PositionsStatus): PositionReconciliationProblem[] {
   if (!("positions" in status)) return [];
   const { positions, unsettled, rejected, errors } = status;
-  const more = unsettled.length - MAX_LISTED_ORDERS;
+  const toProblem = (what: string, keys: readonly string[]): PositionReconciliationProblem => ({
+    pages: keys.map((key) => `positions:books:${key}`),
+    what,
+    help: `follow ${RECONCILE_RUNBOOK_PATH}`,
+  });
+  const orderKeys = unsettled.map(({ symbol, kind, tradeId }) => `order:${symbol}:${kind}:${tradeId}`);
+  const more = orderKeys.slice(MAX_LISTED_ORDERS);
   const differences = [
-    ...positions.filter(({ verdict }) => verdict === "differs").map(describePositionMismatch),
-    ...unsettled.slice(0, MAX_LISTED_ORDERS).map(describeUnsettledOrder),
-    ...(more > 0 ? [`${more} newer orders are unsettled too (see --json)`] : []),
-  ].map((what) => ({ page: "positions:books", what, help: `follow ${RECONCILE_RUNBOOK_PATH}` }));
+    ...positions
+      .filter(({ verdict }) => verdict === "differs")
+      .map((it) => toProblem(describePositionMismatch(it), [`${it.symbol}:${it.side}`])),
+    ...unsettled.slice(0, MAX_LISTED_ORDERS).map((it, n) => toProblem(describeUnsettledOrder(it), [orderKeys[n]])),
+    ...(more.length > 0 ? [toProblem(`${more.length} newer orders are unsettled too (see --json)`, more)] : []),
+  ];
   if (!rejected) return differences;
   const what = `the exchange rejects the API's ${rejected} (${errors.exchange})`;
-  return [...differences, { page: `positions:${rejected}`, what, help: EXCHANGE_REJECTION_FIX_HINTS[rejected] }];
+  return [...differences, { pages: [`positions:${rejected}`], what, help: EXCHANGE_REJECTION_FIX_HINTS[rejected] }];
 }
 
 /** Returns a message for each failed read of the positions, except when the exchange denied the app's API access. */

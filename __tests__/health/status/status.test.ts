@@ -131,7 +131,7 @@ test.each<[string, PlatformStatus, RegExp, string]>([
     "docs/runbooks/vault-sealed.md",
   ],
 ])("reports a problem and its fix: %s", (_title, { problems }, what, command) => {
-  expect(problems).toContainEqual({ what: expect.stringMatching(what), help: command });
+  expect(problems).toContainEqual(expect.objectContaining({ what: expect.stringMatching(what), help: command }));
 });
 
 test("when a task was killed for lack of memory and has restarted, status names the memory setting to raise", () => {
@@ -191,7 +191,7 @@ test("jobs that are not deployed yet are reported as a single problem, and an un
   const jobs = ["gvfx-gateway", "gvfx-api"].map((id) => ({ id, job: undefined, allocations: [] }));
   const nomad = { value: { ...("value" in platform.nomad ? platform.nomad.value : undefined!), jobs } };
   const gateways = [{ node: "server-1", problem: "connection refused" }];
-  expect(status({ nomad, gateways }).problems).toEqual([
+  expect(status({ nomad, gateways }).problems).toMatchObject([
     { what: expect.stringContaining("gvfx-gateway, gvfx-api"), help: "npm run gvfx -- deploy" },
   ]);
 });

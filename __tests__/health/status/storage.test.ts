@@ -102,6 +102,7 @@ test("status reports a disk that will soon be full and a failed restore rehearsa
   expect(status.problems[1]).toEqual({
     what: expect.stringMatching(/Postgres.*server-1: full in 14 d/),
     help: expect.stringMatching(/marketDataRetention.*#disk-space/),
+    pages: ["storage:data:filling"],
   });
   expect(findDeployProblems(status, help).map(({ what }) => what)).toEqual(["not checked: the lease"]);
 });

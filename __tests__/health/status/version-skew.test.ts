@@ -91,9 +91,16 @@ test("an outdated node fails status and a deploy's health check, and its page is
   const problem = {
     what: "gvfx-gateway runs version 0 on server-2 instead of version 2 (server-1 runs version 2), and no deployment is updating it",
     help: help.evaluation("gvfx-gateway"),
+    pages: ["version-skew:gvfx-gateway:server-2"],
   };
   const page = { id: "version-skew:gvfx-gateway", severity: "critical", summary: `${problem.what}. Fix: …` };
   expect(status(seen, { pages: { value: [{ ...page, conditions: {} }] } }).problems).toEqual([problem]);
+  const countProblems = (...nodes: string[]): number => {
+    const rank = { severity: "critical", level: 0 } as const;
+    const conditions = Object.fromEntries(nodes.map((node) => [`${page.id}:${node}`, rank]));
+    return status(seen, { pages: { value: [{ ...page, conditions }] } }).problems.length;
+  };
+  expect([countProblems("server-2"), countProblems("server-1", "server-2")]).toEqual([1, 2]);
   expect(findDeployProblems(seen, help)).toEqual([problem]);
 });
 

@@ -142,7 +142,7 @@ test("a Nomad worker on standby is not a problem while the legacy host owns the 
 
 test("when Consul is unreachable, the unreadable worker lease is not reported as a second problem", () => {
   const gone = { error: "127.0.0.1:18501: connect ECONNREFUSED" };
-  expect(problems({ consul: gone, lease: gone })).toEqual([
+  expect(problems({ consul: gone, lease: gone })).toMatchObject([
     { what: "Consul: 127.0.0.1:18501: connect ECONNREFUSED", help: "npm run gvfx -- lab logs consul-1" },
   ]);
 });
@@ -247,7 +247,7 @@ describe("the health of a Nomad job", () => {
       'eval "$(npm run -s gvfx -- lab open --env)" && nomad job eval -namespace gvfx -force-reschedule gvfx-gateway';
 
     test("is reported with nomad job eval -force-reschedule as the fix", () => {
-      expect(gateway([failed])).toEqual([
+      expect(gateway([failed])).toMatchObject([
         { what: expect.stringMatching(/^gvfx-gateway: 0 of 1 .*haproxy: Setup Failure/), help: fixes },
       ]);
       expect(gateway([allocation({ id: "older", createdAt: -1 }), failed]).map(({ help }) => help)).toEqual([fixes]);
@@ -337,7 +337,10 @@ describe("lab status", () => {
     ],
     [
       "foundation and cutover are not deployed",
-      { nomad: { error: "not deployed" }, lease: lease({ owner: undefined, lease: FREE, session: undefined }) },
+      {
+        nomad: { error: "not deployed", errorId: "nomad-not-deployed" },
+        lease: lease({ owner: undefined, lease: FREE, session: undefined }),
+      },
     ],
     [
       "a roll-back took the worker away",

@@ -76,29 +76,39 @@ export function assessContinuousBackup(
   const age = +now - (stream.stream ? streamStartTime(stream.stream) : (deployedAt?.getTime() ?? NaN));
   const isNew = !stream.base && age <= maxLag.milliseconds;
 
-  function findProblem(): readonly [what: string, job?: string] | undefined {
+  /** Returns the problem, the key of its condition in the page `backup-stream`, and the job that can fix it. */
+  function findProblem(): readonly [what: string, condition?: "silent" | "chain" | "lag", job?: string] | undefined {
     const why = stream.problem ? ` (${stream.problem})` : "";
-    if (futureTime) return [`${JOBS.backupStream} reports ${futureTime}, in the future, so its lag is unknown`];
-    if (!stream.reportedAt) return isNew ? undefined : [`${JOBS.backupStream} has never reported`];
-    if (!isFresh) return [`${JOBS.backupStream} has not reported since ${stream.reportedAt}`];
+    if (futureTime)
+      return [
+        `${JOBS.backupStream} reports ${futureTime}, in the future, so its lag is unknown`,
+        isFresh ? undefined : "silent",
+      ];
+    if (!stream.reportedAt) return isNew ? undefined : [`${JOBS.backupStream} has never reported`, "silent"];
+    if (!isFresh) return [`${JOBS.backupStream} has not reported since ${stream.reportedAt}`, "silent"];
     // Ignore a gap in the WAL that is older than the current recoverable range. The status report keeps listing the
     // latest gap even after backups have recovered.
     if (!stream.base && stream.brokenAt && !(parseTime(stream.brokenAt) < from))
       return [
         `the WAL chain broke at ${stream.brokenAt} (${stream.broken}), and there is no new base backup yet`,
+        "chain",
         JOBS.backup,
       ];
-    if (Number.isNaN(markAge)) return isNew ? undefined : [`nothing has been received${why}`];
+    if (Number.isNaN(markAge)) return isNew ? undefined : [`nothing has been received${why}`, "lag"];
     if (markAge > maxLag.milliseconds)
-      return [`the lag is ${formatDuration(markAge)}, over the limit of ${formatDuration(maxLag.milliseconds)}${why}`];
+      return [
+        `the lag is ${formatDuration(markAge)}, over the limit of ${formatDuration(maxLag.milliseconds)}${why}`,
+        "lag",
+      ];
     if (stream.base || age <= lateAfter.milliseconds) return undefined;
     return [
       `the stream has had no base backup for over ${formatDuration(lateAfter.milliseconds)}, so it cannot be restored`,
+      undefined,
       JOBS.backup,
     ];
   }
 
-  const [what, job = JOBS.backupStream] = findProblem() ?? [];
+  const [what, condition, job = JOBS.backupStream] = findProblem() ?? [];
   const isUp = (node: string): boolean =>
     "value" in nomad && nomad.value.nodes.some(({ name, status }) => name === node && status === "ready");
   return {
@@ -111,7 +121,11 @@ export function assessContinuousBackup(
     ...(isUp(env.dataPlane.node) &&
       !isUp(getBackupNode(env).name) && { singleNode: { node: env.dataPlane.node, offSite: s3 !== undefined } }),
     ...(what && {
-      problem: { what: `continuous backup: ${what}`, help: futureTime ? CLOCK_SKEW_FIX_HINT : help.job(job) },
+      problem: {
+        what: `continuous backup: ${what}`,
+        help: futureTime ? CLOCK_SKEW_FIX_HINT : help.job(job),
+        pages: condition && [`backup-stream:${condition}`],
+      },
     }),
   };
 }

@@ -150,9 +150,6 @@ export function formatWorkerCountAlarm({ lease }: Pick<ObservedPlatform, "lease"
   return alarm ? [`${alarm} ${lease.value.runs}`] : [];
 }
 
-/** Matches the problems that repeat a page or the app. The others may include a command of ours, to be expanded. */
-const QUOTED_PROBLEM = /^(open page|the agent's|the exchange) /;
-
 export function formatHealthVerdict(problems: readonly StatusProblem[], kit?: RecoveryKitFreshness): string[] {
   if (problems.length === 0 && kit?.state === "missing" && kit.fix)
     return [`Healthy, but there is no recovery kit, so ${SAFEGUARDS.recoveryKit.risk}.`, `Fix: ${kit.fix}`];
@@ -160,8 +157,8 @@ export function formatHealthVerdict(problems: readonly StatusProblem[], kit?: Re
     ? ["Healthy."]
     : [
         `Unhealthy (${pluralize(problems.length, "problem")}):`,
-        ...problems.flatMap(({ what, help }) => [
-          `  ${QUOTED_PROBLEM.test(what) ? quoteValue(what) : indentFurtherLines(what)}`,
+        ...problems.flatMap(({ what, help, isQuoted }) => [
+          `  ${isQuoted ? quoteValue(what) : indentFurtherLines(what)}`,
           `    Fix: ${indentFurtherLines(help)}`,
         ]),
       ];

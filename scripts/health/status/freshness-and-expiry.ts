@@ -30,16 +30,18 @@ export async function readBackupFreshness(
     ...(created && { firstDue: new Date(created.getTime() + lateAfter.milliseconds) }),
     atMost: lateAfter,
     help: help.job(JOBS.backup),
+    pages: ["late:backup"],
   };
 }
 
 export function findFutureTimestampProblems(ages: readonly DataFreshness[], now: Date): StatusProblem[] {
-  return ages.flatMap(({ what, since }) =>
+  return ages.flatMap(({ what, since, pages }) =>
     since && isInFuture(+since, +now)
       ? [
           {
             what: `${what}: dated ${since.toISOString()}, in the future, so its age is unknown`,
             help: CLOCK_SKEW_FIX_HINT,
+            pages,
           },
         ]
       : [],
@@ -65,6 +67,7 @@ export async function measureMarketDataFreshness(
     since: rows[index] === undefined ? undefined : new Date(rows[index]),
     atMost: maxSilence[feed],
     help: help.log(JOBS.worker),
+    pages: [`measured:FeedsSilent:${feed}:${pair}`],
   }));
 }
 
@@ -90,11 +93,15 @@ export async function readCertificateExpiries(
     ...certificates.flatMap((end, n) =>
       end.status === "fulfilled"
         ? [
-            certificateExpiry(
-              nomadCertificateLabel(servers[n].node),
-              end.value.expiry,
-              formatCertificateRenewalCommand(env),
-            ),
+            {
+              ...certificateExpiry(
+                nomadCertificateLabel(servers[n].node),
+                end.value.expiry,
+                formatCertificateRenewalCommand(env),
+              ),
+              node: servers[n].node,
+              pages: [`measured:CertificateEnds:${servers[n].node}`],
+            },
           ]
         : [],
     ),

@@ -9,7 +9,7 @@ import type {
   RejectedRows,
 } from "../../../contracts/market-data-report";
 import { Duration } from "../../../contracts/units";
-import { findMarketDataFaults } from "../../../runtime/guardian/market-data-pages";
+import { findMarketDataFaults, type MarketDataFaultKind } from "../../../runtime/guardian/market-data-pages";
 import { formatDuration, formatTable, pluralize } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
 import { formatTruncatedList } from "../acceptance/result";
@@ -60,9 +60,28 @@ export function findMarketDataStatusProblems(
   if (!marketData || "error" in marketData)
     return { problems: [], unchecked: marketData ? explain(marketData.error) : [] };
   const { value } = marketData;
+  const keys = listConditionKeys(value);
   return {
-    problems: findMarketDataFaults(value, gvfxInvocation(environment)).map(({ what, help }) => ({ what, help })),
+    problems: findMarketDataFaults(value, gvfxInvocation(environment)).map(({ condition, what, help }) => ({
+      what,
+      help,
+      pages: keys[condition].map((key) => `market-data:${condition}:${key}`),
+    })),
     unchecked: value.verdict === "not-checked" ? explain(value.text) : [],
+  };
+}
+
+/** Returns the keys that the guardian gives the conditions of each market data page. */
+function listConditionKeys({
+  comparison,
+  missing,
+  exchangeFaults = [],
+}: MarketDataReport): Record<MarketDataFaultKind, readonly string[]> {
+  const series = comparison?.differing.map((name) => name.split(" ")) ?? [];
+  return {
+    differing: series.map(([pair, interval]) => `${pair}:${interval === "funding" ? interval : "candles"}`),
+    missing,
+    refused: exchangeFaults.flatMap(({ kind, pair, isIsolated }) => ((kind === "symbol" || isIsolated) && pair) || []),
   };
 }
 

@@ -3,6 +3,7 @@
  * the result instead of thrown.
  */
 import { z } from "zod";
+import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";
 import { findVersionSkew } from "../../../runtime/shared/version-skew";
 import { MissingCredential } from "../../systems/credentials";
@@ -51,6 +52,7 @@ export async function tryQuery<T>(query: () => Promise<T>): Promise<QueryResult<
     return { value: await query() };
   } catch (error) {
     if (error instanceof MissingCredential) return { error: error.message, unchecked: true };
+    if (error instanceof ProblemError) return { error: error.message, errorId: error.id };
     return { error: error instanceof z.ZodError ? "unexpected response" : (error as Error).message };
   }
 }

@@ -4,12 +4,10 @@
  */
 import { JOBS } from "../../../contracts/services";
 import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
-import { isDiskFullSoon } from "../../../runtime/shared/disk-trend";
 import { formatTable, pluralize } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
 import type { SuggestedCommandLines } from "../../systems/connection";
-import { findPositionReconciliationProblems } from "../../trading/positions";
-import { findExpiryProblems, findStalenessProblems, type QueryResult, type StatusProblem } from "./report";
+import type { QueryResult, StatusProblem } from "./report";
 import type { PlatformStatus } from "./platform-status";
 
 /**
@@ -22,16 +20,17 @@ export function findOpenAlertProblems(
   help: SuggestedCommandLines,
 ): { problems: StatusProblem[]; unchecked: string[] } {
   if ("error" in pages) return { problems: [], unchecked: [`the open pages could not be read: ${pages.error}`] };
-  const found = listFoundConditions(status);
-  // Treat an alert as a duplicate if its id or its text matches a problem that `gvfx status` found. Most alerts use the
-  // same wording as those problems.
-  const isFound = ({ id, summary }: OpenPage): boolean =>
-    found.includes(id) || status.problems.some(({ what }) => summary.toLowerCase().includes(what.toLowerCase()));
+  const named = status.problems.flatMap((problem) => problem.pages ?? []);
   const problems = pages.value
-    .filter((page) => !isFound(page))
-    .map(({ severity, summary }) => {
+    .filter((page) => !isReported(page, named))
+    .map(({ id, severity, summary }): StatusProblem => {
       const [, what = summary, advice] = /^(.*?)\.? (?:(?:Fix|See): |(?<=\. )(?=gvfx ))(.*)$/s.exec(summary) ?? [];
-      return { what: `open page (${severity}): ${what}`, help: advice ?? help.log(JOBS.guardian) };
+      return {
+        what: `open page (${severity}): ${what}`,
+        help: advice ?? help.log(JOBS.guardian),
+        pages: [id],
+        isQuoted: true,
+      };
     });
   if (status.undeliveredAlerts) {
     const { count, error } = status.undeliveredAlerts;
@@ -64,47 +63,13 @@ export function formatOpenAlertsSection({ pages, silences = [], environment }: P
 }
 
 /**
- * Returns the ids of the alert conditions that `status` already reports in different words, so that those alerts are
- * not listed twice.
+ * Returns whether `named` covers every condition of a page. An ID covers the IDs that extend it by further segments.
+ * If the page does not distinguish its conditions, any ID within the page covers it.
  */
-function listFoundConditions(status: PlatformStatus): string[] {
-  const { nomad, consul, vault, lease, jobs, ages, ends, storage, continuousBackup, agent, at, problems } = status;
-  const hasProblem = (start: string): boolean => problems.some(({ what }) => what.startsWith(start));
-  const hasFailed = (query: QueryResult<unknown>): boolean => "error" in query && !query.unchecked;
-  const conditions = {
-    "outage:consul": hasFailed(consul) || ("value" in consul && !consul.value.leader),
-    "outage:nomad": hasFailed(nomad) || ("value" in nomad && !nomad.value.servers.some(({ leader }) => leader)),
-    "outage:vault": vault && (hasFailed(vault) || ("value" in vault && vault.value.sealed)),
-    "outage:worker": "value" in lease && !lease.value.holder && hasProblem(`${JOBS.worker}: may be run by`),
-    "two-workers": "value" in lease && lease.value.verdict === "two",
-    "late:backup": findStalenessProblems(ages, at).some(({ what }) => what.startsWith("newest backup")),
-    "backup:failed": hasProblem("the backup failed"),
-    "backup-stream": "value" in continuousBackup && continuousBackup.value.problem,
-  };
-  const lostNodes =
-    "value" in nomad
-      ? [
-          ...nomad.value.nodes.filter((node) => node.status !== "ready"),
-          ...nomad.value.servers.filter((it) => !it.alive),
-        ]
-      : [];
-  return [
-    ...Object.entries(conditions).flatMap(([id, isFound]) => (isFound ? [id] : [])),
-    ...(status.positions ? findPositionReconciliationProblems(status.positions).map(({ page }) => page) : []),
-    ...lostNodes.flatMap(({ name }) => [`outage:node:${name}`, `measured:NodeAway:${name}`]),
-    ...jobs.flatMap(({ id, problem, healthy }) => {
-      const service = id.replace(/^gvfx-/, "");
-      return problem ? [`job:${id}`, ...(healthy === 0 ? [`outage:${service}`, `outage:service:${service}`] : [])] : [];
-    }),
-    ...findExpiryProblems(ends, at).map(({ what }) => `measured:CertificateEnds:${/ on (\S+)/.exec(what)?.[1]}`),
-    ...("value" in storage
-      ? storage.value.rehearsals.filter(({ problem }) => problem).map(({ repository }) => `storage:${repository}`)
-      : []),
-    ...("value" in storage
-      ? storage.value.disks.filter(isDiskFullSoon).map(({ disk }) => `storage:${disk}:filling`)
-      : []),
-    ...(agent && "runs" in agent
-      ? agent.runs.filter(({ pause }) => pause?.by === "app").map(({ id }) => `agent:${id}`)
-      : []),
-  ];
+function isReported({ id, conditions }: OpenPage, named: readonly string[]): boolean {
+  const contains = (outer: string, inner: string): boolean => `${inner}:`.startsWith(`${outer}:`);
+  return (
+    named.some((name) => contains(id, name)) &&
+    Object.keys(conditions).every((condition) => condition === id || named.some((name) => contains(name, condition)))
+  );
 }

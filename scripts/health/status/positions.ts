@@ -3,7 +3,9 @@ import { findPositionReconciliationProblems, formatPositionTable, type Positions
 import type { StatusProblem } from "./report";
 
 export function findPositionProblems(positions: PositionsStatus | undefined): StatusProblem[] {
-  return positions ? findPositionReconciliationProblems(positions).map(({ what, help }) => ({ what, help })) : [];
+  return positions
+    ? findPositionReconciliationProblems(positions).map((problem) => ({ ...problem, isQuoted: true }))
+    : [];
 }
 
 export function formatPositionsSection(positions: PositionsStatus | undefined, now: Date): string[] {

@@ -13,6 +13,8 @@ export type QueryResult<T> =
   | { readonly value: T }
   | {
       readonly error: string;
+      /** The error's ID, if it has one. */
+      readonly errorId?: string;
       /** Set if the query was skipped because a credential is missing. */
       readonly unchecked?: true;
     };
@@ -65,6 +67,15 @@ export interface ObservedPlatform {
 export interface StatusProblem {
   readonly what: string;
   readonly help: string;
+  /**
+   * IDs of the guardian's pages that report the same fault (docs/guides/alerts.md). If the problem is only one of a
+   * page's conditions, this has the condition's ID, or its leading segments. @default none
+   */
+  readonly pages?: readonly string[];
+  /** The job that is unhealthy or badly placed. */
+  readonly job?: string;
+  /** Set if `what` repeats a page or the app, so that no command in it is expanded. */
+  readonly isQuoted?: true;
 }
 
 interface AllocationStatus {
@@ -79,6 +90,7 @@ interface AllocationStatus {
 
 export interface JobStatus {
   readonly id: string;
+  /** Nomad's job type, or "periodic". Empty if the job is not deployed. */
   readonly kind: string;
   readonly desired: number;
   readonly running: number;
@@ -91,6 +103,8 @@ export interface JobStatus {
 }
 
 const NOT_DEPLOYED = "not deployed";
+
+const isDeployed = ({ kind }: JobStatus): boolean => kind !== "";
 
 export function assessJobs({ nomad, consul, expected }: ObservedPlatform): JobStatus[] {
   if ("error" in nomad) return [];
@@ -110,32 +124,66 @@ export function findPlatformProblems(
     ...consulProblems(seen, help),
     ...vaultProblems(seen, help),
     ...nomadProblems(seen, help),
-    ...(jobs.some(({ id, problem }) => id === JOBS.gateway && problem === NOT_DEPLOYED)
-      ? []
-      : gatewayProblems(seen, help)),
+    ...(jobs.some((job) => job.id === JOBS.gateway && !isDeployed(job)) ? [] : gatewayProblems(seen, help)),
     ...leaseProblems(seen, help),
-    ...undeployedJobProblems(jobs, help),
+    ...undeployedJobProblems(seen, jobs, help),
     ...colocatedReplicaProblems(seen, jobs, help),
     ...versionSkewProblems(seen, help),
     ...jobs.flatMap((job) =>
-      job.problem && job.problem !== NOT_DEPLOYED
-        ? [{ what: `${job.id}: ${job.problem}`, help: suggestJobFix(job, seen, help) }]
+      job.problem && isDeployed(job)
+        ? [
+            {
+              what: `${job.id}: ${job.problem}`,
+              help: suggestJobFix(job, seen, help),
+              job: job.id,
+              pages: listJobPages(job, seen),
+            },
+          ]
         : [],
     ),
   ];
 }
 
+/** Returns the pages that an unhealthy job causes. A system job's page has conditions for each node. */
+function listJobPages(
+  { id, kind, desired, healthy, allocations }: JobStatus,
+  { expected }: ObservedPlatform,
+): string[] {
+  if (healthy > 0 && healthy >= desired) return [];
+  const lacking = expected.nodes.filter((node) => !allocations.some((it) => it.node === node && it.healthy));
+  const service = id.replace(/^gvfx-/, "");
+  return [
+    ...(kind === "system" ? lacking.map((node) => `job:${id}:${node}`) : [`job:${id}`]),
+    ...(healthy === 0 ? [`outage:${service}`, `outage:service:${service}`] : []),
+  ];
+}
+
+const listLostNodePages = ({ name }: { readonly name: string }): string[] => [
+  `outage:node:${name}`,
+  `measured:NodeAway:${name}`,
+];
+
 /** Reports all undeployed jobs as one problem, because one deploy creates them all. */
-function undeployedJobProblems(jobs: readonly JobStatus[], { deploy }: SuggestedCommandLines): StatusProblem[] {
-  const missing = jobs.filter(({ problem }) => problem === NOT_DEPLOYED).map(({ id }) => id);
-  return missing.length === 0 ? [] : [{ what: `${missing.join(", ")}: ${NOT_DEPLOYED}`, help: deploy }];
+function undeployedJobProblems(
+  seen: ObservedPlatform,
+  jobs: readonly JobStatus[],
+  { deploy }: SuggestedCommandLines,
+): StatusProblem[] {
+  const missing = jobs.filter((job) => !isDeployed(job));
+  if (missing.length === 0) return [];
+  const what = `${missing.map(({ id }) => id).join(", ")}: ${NOT_DEPLOYED}`;
+  return [{ what, help: deploy, pages: missing.flatMap((job) => listJobPages(job, seen)) }];
 }
 
 function versionSkewProblems({ nomad, expected }: ObservedPlatform, help: SuggestedCommandLines): StatusProblem[] {
   if ("error" in nomad) return [];
   return nomad.value.jobs
     .flatMap(({ versionSkew = [] }) => versionSkew)
-    .map((skew) => ({ what: skew.summary, help: suggestSkewFix(skew, expected.namespace, help) }));
+    .map((skew) => ({
+      what: skew.summary,
+      help: suggestSkewFix(skew, expected.namespace, help),
+      pages: [`version-skew:${skew.job}:${skew.node}`],
+    }));
 }
 
 /** Reports services whose replicas are all on one node, as happens after a node failure until they are rebalanced. */
@@ -153,6 +201,7 @@ function colocatedReplicaProblems(
           {
             what: `${id}: all replicas run on ${first.node}, so losing that node would take the service down`,
             help: moved(first.id),
+            job: id,
           },
         ]
       : [],
@@ -266,14 +315,16 @@ function failedQueryProblems(
   name: string,
   seen: { readonly error: string; readonly unchecked?: true },
   help: string,
+  pages?: readonly string[],
 ): StatusProblem[] {
-  return seen.unchecked ? [] : [{ what: `${name}: ${seen.error}`, help }];
+  return seen.unchecked ? [] : [{ what: `${name}: ${seen.error}`, help, pages }];
 }
 
 function consulProblems({ consul, expected }: ObservedPlatform, help: SuggestedCommandLines): StatusProblem[] {
-  if ("error" in consul) return failedQueryProblems("Consul", consul, help.consul());
+  const pages = ["outage:consul"];
+  if ("error" in consul) return failedQueryProblems("Consul", consul, help.consul(), pages);
   const { leader, servers } = consul.value;
-  if (!leader) return [{ what: "Consul has no leader", help: help.consul() }];
+  if (!leader) return [{ what: "Consul has no leader", help: help.consul(), pages }];
   const healthy = servers?.filter((server) => server.healthy) ?? [];
   return servers && healthy.length < expected.consulServers
     ? [
@@ -290,9 +341,10 @@ function vaultProblems(
   { vault: vaultStatusCommand, sealed, deploy, vaultName }: SuggestedCommandLines,
 ): StatusProblem[] {
   if (!vault) return [];
-  if ("error" in vault) return failedQueryProblems(vaultName, vault, vaultStatusCommand);
-  if (!vault.value.initialized) return [{ what: `${vaultName} is not initialized`, help: deploy }];
-  return vault.value.sealed ? [{ what: `${vaultName} is sealed`, help: sealed }] : [];
+  const pages = ["outage:vault"];
+  if ("error" in vault) return failedQueryProblems(vaultName, vault, vaultStatusCommand, pages);
+  if (!vault.value.initialized) return [{ what: `${vaultName} is not initialized`, help: deploy, pages }];
+  return vault.value.sealed ? [{ what: `${vaultName} is sealed`, help: sealed, pages }] : [];
 }
 
 function nomadProblems({ nomad, expected }: ObservedPlatform, help: SuggestedCommandLines): StatusProblem[] {
@@ -300,7 +352,8 @@ function nomadProblems({ nomad, expected }: ObservedPlatform, help: SuggestedCom
     return failedQueryProblems(
       "Nomad",
       nomad,
-      nomad.error.includes(NOT_DEPLOYED) ? help.deploy : help.machine(expected.nodes[0], "nomad"),
+      nomad.errorId === "nomad-not-deployed" ? help.deploy : help.machine(expected.nodes[0], "nomad"),
+      ["outage:nomad"],
     );
   const { servers, nodes } = nomad.value;
   const alive = servers.filter((server) => server.alive);
@@ -314,12 +367,13 @@ function nomadProblems({ nomad, expected }: ObservedPlatform, help: SuggestedCom
   return [
     ...(servers.some((server) => server.leader)
       ? []
-      : [{ what: "Nomad has no leader", help: help.machine(expected.nodes[0], "nomad") }]),
+      : [{ what: "Nomad has no leader", help: help.machine(expected.nodes[0], "nomad"), pages: ["outage:nomad"] }]),
     ...(alive.length < expected.nomadServers
       ? [
           {
             what: `Nomad: ${alive.length} of ${expected.nomadServers} servers are alive`,
             help: help.machine(servers.find((server) => !server.alive)?.name ?? "witness", "nomad"),
+            pages: servers.filter((server) => !server.alive).flatMap(listLostNodePages),
           },
         ]
       : []),
@@ -327,6 +381,7 @@ function nomadProblems({ nomad, expected }: ObservedPlatform, help: SuggestedCom
       what: `Nomad client ${node.name} is ${node.status}${node.draining ? ", draining" : ""}${node.eligible ? "" : ", ineligible"}`,
       help:
         node.status === "ready" ? `nomad node eligibility -enable (on ${node.name})` : help.machine(node.name, "nomad"),
+      pages: node.status === "ready" ? [] : listLostNodePages(node),
     })),
     ...absent.map((name) => ({
       what: `Nomad client ${name} has not registered`,
@@ -349,13 +404,14 @@ function leaseProblems({ consul, lease }: ObservedPlatform, help: SuggestedComma
   // Report no worker lease problem while Consul is down, because the Consul outage is reported separately.
   if ("error" in consul || !consul.value.leader) return [];
   if ("error" in lease) return failedQueryProblems("the worker's lease", lease, help.lease);
-  const { owner, healthy, verdict, mayRun, runs, next } = lease.value;
+  const { owner, holder, healthy, verdict, mayRun, runs, next } = lease.value;
   if (owner === undefined) return [{ what: `the worker may be run by ${mayRun}`, help: help.deploy }];
   if (healthy || (verdict === "nobody" && !formatWorkerCountWarning(lease.value))) return [];
   return [
     {
       what: `${JOBS.worker}: may be run by ${mayRun}; runs: ${runs}`,
       help: (verdict === "two" && next[0]) || help.lease,
+      pages: [...(holder ? [] : ["outage:worker"]), ...(verdict === "two" ? ["two-workers"] : [])],
     },
   ];
 }
@@ -373,7 +429,7 @@ export function listReasonsWorkerCountIsUnverified({ lease }: Pick<ObservedPlatf
 }
 
 /** The age of something that must stay fresh, such as a feed's newest row or the newest backup. */
-export interface DataFreshness {
+export interface DataFreshness extends Pick<StatusProblem, "pages"> {
   readonly what: string;
   /** Time of the newest item; undefined if there is none. */
   readonly since: Date | undefined;
@@ -387,8 +443,10 @@ export interface DataFreshness {
 }
 
 /** The expiry of something that must be renewed, such as a certificate. */
-export interface ExpiringItem {
+export interface ExpiringItem extends Pick<StatusProblem, "pages"> {
   readonly what: string;
+  /** Set for a Nomad server's certificate. */
+  readonly node?: string;
   readonly at: Date;
   /** Remaining lifetime at which renewal is due. */
   readonly renewWithin: Duration;
@@ -396,25 +454,27 @@ export interface ExpiringItem {
 }
 
 export function findStalenessProblems(ages: readonly DataFreshness[], now: Date): StatusProblem[] {
-  return ages.flatMap(({ what, since, firstDue, atMost, help }) => {
+  return ages.flatMap(({ what, since, firstDue, atMost, help, pages }) => {
     if (firstDue && now < firstDue) return [];
-    if (since === undefined) return [{ what: `${what}: none within ${formatDuration(atMost.milliseconds)}`, help }];
+    if (since === undefined)
+      return [{ what: `${what}: none within ${formatDuration(atMost.milliseconds)}`, help, pages }];
     const age = now.getTime() - since.getTime();
     const most = atMost.milliseconds;
     return age > most
-      ? [{ what: `${what}: ${formatDuration(age)} old, over the limit of ${formatDuration(most)}`, help }]
+      ? [{ what: `${what}: ${formatDuration(age)} old, over the limit of ${formatDuration(most)}`, help, pages }]
       : [];
   });
 }
 
 export function findExpiryProblems(ends: readonly ExpiringItem[], now: Date): StatusProblem[] {
-  return ends.flatMap(({ what, at, renewWithin, help }) => {
+  return ends.flatMap(({ what, at, renewWithin, help, pages }) => {
     const left = at.getTime() - now.getTime();
     if (left > renewWithin.milliseconds) return [];
     return [
       {
         what: left > 0 ? `${what} expires in ${formatDuration(left)}` : `${what} expired ${formatDuration(-left)} ago`,
         help,
+        pages,
       },
     ];
   });

@@ -188,8 +188,8 @@ export function assembleStatus(
     claims,
   ];
   const unreadCertificates = platform.expected.nodes
-    .map(nomadCertificateLabel)
-    .filter((name) => "value" in ends && !ends.value.some(({ what }) => what === name));
+    .filter((name) => "value" in ends && !ends.value.some(({ node }) => node === name))
+    .map(nomadCertificateLabel);
   const unchecked = [
     ...parts.flatMap((part) => ("error" in part && part.unchecked ? [part.error] : [])),
     ...listReasonsWorkerCountIsUnverified(platform),

@@ -16,6 +16,7 @@ import {
   isDiskFullSoon,
   type DiskTrend,
 } from "../../../runtime/shared/disk-trend";
+import { fingerprintFailureCause } from "../../../runtime/guardian/paging/conditions";
 import {
   assessRestoreRehearsals,
   RESTORE_REHEARSAL_DOCS_PATH,
@@ -53,16 +54,26 @@ export async function readStorageStatus(
     (job) => !env.app?.jobs?.[job.slice(DECLARED_JOB_PREFIX.length)]?.paused,
   );
   const failures = (await nomad.lastRuns(monitored)).flatMap(({ job, problem, isReported, hasOwnError }) =>
-    problem && !(isReported && hasOwnError) ? [{ job, problem }] : [],
+    problem && !(isReported && hasOwnError) ? [{ job, problem, pages: [`failed-run:${job}`] }] : [],
   );
   if ((runs.lastFailure ?? "") > (runs.lastSuccess ?? ""))
-    failures.unshift({ job: JOBS.backup, problem: `the backup failed at ${runs.lastFailure}: ${runs.failure}` });
+    failures.unshift({
+      job: JOBS.backup,
+      problem: `the backup failed at ${runs.lastFailure}: ${runs.failure}`,
+      pages: ["backup:failed"],
+    });
   // Drop the warning that the backup ran on the data node: it only repeats that the backup node is down.
   const warning = runs.warning?.replace(/^the run was on the data node[^;]*(; )?/, "");
-  if (warning) failures.push({ job: JOBS.backup, problem: `the backup is incomplete: ${warning}` });
+  if (warning)
+    failures.push({
+      job: JOBS.backup,
+      problem: `the backup is incomplete: ${warning}`,
+      pages: warning.split("; ").map((part) => `backup:incomplete:${fingerprintFailureCause(part)}`),
+    });
   return {
-    failedRuns: failures.map(({ job, problem }) => ({
+    failedRuns: failures.map(({ job, problem, pages }) => ({
       what: problem,
+      pages,
       help: `${gvfxInvocation(env.name)} logs ${job}`,
     })),
     rehearsals: assessRestoreRehearsals(results, runs, rehearsals, +now),
@@ -81,8 +92,24 @@ export function findStorageProblems(
     : RESTORE_REHEARSAL_DOCS_PATH;
   return [
     ...failedRuns,
-    ...rehearsals.flatMap(({ problem }) => (problem ? [{ what: problem, help: rehearsalFix }] : [])),
-    ...disks.filter(isDiskFullSoon).map((trend) => ({ what: describeDiskTrend(trend), help: DISK_FULL_FIX_HINT })),
+    ...rehearsals.flatMap(({ repository, state, problem }) =>
+      problem
+        ? [
+            {
+              what: problem,
+              help: rehearsalFix,
+              pages: [`storage:${repository}${state === "failed" ? "" : ":overdue"}`],
+            },
+          ]
+        : [],
+    ),
+    ...disks
+      .filter(isDiskFullSoon)
+      .map((trend) => ({
+        what: describeDiskTrend(trend),
+        help: DISK_FULL_FIX_HINT,
+        pages: [`storage:${trend.disk}:filling`],
+      })),
   ];
 }
 

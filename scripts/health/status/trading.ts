@@ -25,7 +25,12 @@ export function findTradingAgentProblems(agent: TradingAgentStatus = { runs: [] 
   const listPauses = (by: string): StatusProblem[] =>
     agent.runs
       .filter(({ pause }) => pause?.by === by)
-      .map((run) => ({ what: `the agent's ${describeTradingAgentRun(run)}`, help: run.resume! }));
+      .map((run) => ({
+        what: `the agent's ${describeTradingAgentRun(run)}`,
+        help: run.resume!,
+        pages: [`agent:${run.id}`],
+        isQuoted: true,
+      }));
   return { problems: listPauses("app"), unchecked: listPauses("unknown").map(({ what }) => what) };
 }
 

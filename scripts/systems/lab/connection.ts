@@ -1,4 +1,5 @@
 /** Connects to a lab through its published ports, with credentials from its Terraform states. */
+import { ProblemError } from "../../../contracts/problem";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import type { Environment, Lab } from "../../../environments/schema";
@@ -6,6 +7,7 @@ import { readCredentials } from "../credentials";
 import type { ProcessEnvVariables } from "../../command/io";
 import type { DockerClient } from "../docker";
 import { NOMAD_TOKEN_OUTPUTS, type Connection } from "../connection";
+import { requireJson } from "../http";
 import { findMachineSshTarget } from "../machines";
 import { NomadSecretStore } from "../nomad/secret-store";
 import { VaultClient } from "../vault";
@@ -73,7 +75,9 @@ export function connectToLab(
       // Use the same Nomad token as an operator would, so that a missing ACL permission also fails in the lab.
       const token = keepIfLabOperatorToken(env, variables.NOMAD_TOKEN) ?? readStackOutputs(env, stack)?.[output]?.value;
       if (!nomad || typeof token !== "string")
-        throw new Error(
+        throw new ProblemError(
+          "nomad-not-deployed",
+          { stack },
           `${stack} is not deployed in the lab, and this command needs its Nomad; bring it up with: npm run lab`,
         );
       return {
@@ -140,9 +144,20 @@ export function connectToLab(
       // Docker Desktop.
       const device = machines.find(({ role }) => role === (lab.tailnet ? "operator" : "device"))!;
       const url = `http://${address}:${port}${path}`;
-      const curl = ["curl", "--silent", "--show-error", "--fail", "--max-time", `${STATE_TIMEOUT.seconds}`, url];
-      const text = await allowInDryRun("read", () => engine.text(["exec", device.container, ...curl], { signal }));
-      return JSON.parse(text) as unknown;
+      const curl = [
+        "curl",
+        "--silent",
+        "--show-error",
+        "--write-out",
+        "%{http_code}",
+        "--max-time",
+        `${STATE_TIMEOUT.seconds}`,
+        url,
+      ];
+      const output = await allowInDryRun("read", () => engine.text(["exec", device.container, ...curl], { signal }));
+      // curl appends the status, which always has three digits.
+      const response = { status: Number(output.slice(-3)), headers: {}, text: output.slice(0, -3) };
+      return requireJson(response, `the allocation's ${path}`);
     },
   };
   return connection;

@@ -46,12 +46,15 @@ export const backup: DataFreshness = {
   since: before(Duration.minutes(12)),
   atMost: Duration.minutes(30),
   help: help.job("gvfx-backup"),
+  pages: ["late:backup"],
 };
 export const certificate: ExpiringItem = {
   what: "Nomad's certificate on server-1",
   at: new Date(NOW.getTime() + Duration.days(200).milliseconds),
   renewWithin: Duration.days(30),
   help: "gvfx rotate certificates",
+  node: "server-1",
+  pages: ["measured:CertificateEnds:server-1"],
 };
 export const recovery = {
   continuousBackup: {
