@@ -28,7 +28,7 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(copy, { recursive: true }));
 
-test("the linter reports each deliberately added import across layers, direct write, unquoted shell value and misplaced API path in scripts/, and nothing else", () => {
+test("the linter reports each deliberately added import across layers, direct write, unquoted shell value, match on a message and misplaced API path in scripts/, and nothing else", () => {
   const planted = [
     ["command/a.ts", 'import "../systems/http";', "layers"],
     ["systems/nomad/a.ts", 'export * from "../../lab/up";', "layers"],
@@ -46,6 +46,8 @@ test("the linter reports each deliberately added import across layers, direct wr
     ["keys/e.ts", 'console.error("a");', "filtered-output"],
     ["keys/f.ts", 'export const options = { stdio: "inherit" };', "filtered-output"],
     ["data/c.ts", 'export const script = (path: string) => `echo "${path} changed" >&2`;', "shell-values"],
+    ["health/d.ts", 'export const isGone = (error: Error) => error.message.includes("404");', "message-matching"],
+    ["health/e.ts", "export const isGone = ({ message }: Error) => /404/.test(message);", "message-matching"],
     ["health/a.ts", 'export const path = "/v1/jobs";', "api-paths"],
     ["health/b.ts", "export const url = (host: string) => `${host}/api/query`;", "api-paths"],
   ];

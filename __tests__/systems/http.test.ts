@@ -32,7 +32,7 @@ beforeAll(async () => {
 afterAll(() => void server.close());
 
 test("a buffered response over the size limit is an error; a streamed one has no size limit, and its timeout applies per chunk", async () => {
-  await expect(request(address())).rejects.toThrow(/more than \d+ bytes/);
+  await expect(request(address())).rejects.toMatchObject({ reason: "too-large" });
   let size = 0;
   const onData = (piece: Buffer) => void (size += piece.length);
   const { text } = await request(address(), { onData, responseTimeout: Duration.ms(200) });

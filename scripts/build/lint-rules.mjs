@@ -6,6 +6,7 @@ import { dirname, relative, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { checkDirectOutput } from "./direct-output.mjs";
 import { checkDirectWrites } from "./direct-writes.mjs";
+import { checkMessageMatching } from "./message-matching.mjs";
 import { checkShellValues } from "./shell-values.mjs";
 
 const SCRIPTS = fileURLToPath(new URL("..", import.meta.url));
@@ -128,6 +129,7 @@ export default {
     layers: { create: checkImports },
     "api-paths": { create: checkApiPaths },
     "filtered-output": { create: checkDirectOutput },
+    "message-matching": { create: checkMessageMatching },
     "whole-files": { create: checkDirectWrites },
     "shell-values": { create: checkShellValues },
   },

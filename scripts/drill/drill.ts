@@ -37,7 +37,10 @@ export async function runDrill(
     ...begun,
     brokeOff: [...(begun.brokeOff ?? []), ...begun.runs.flatMap(toAbortedRun)],
     runs: begun.runs.filter(({ error }) => error === null),
-    notRun: begun.notRun.filter(({ why }) => !why.includes(INTERRUPTED_REASON)),
+    // Keep only the cases that were left out. An interruption listed the others.
+    notRun: begun.notRun.filter(
+      ({ caseId, repetition }) => repetition === undefined && !begun.settings.cases.includes(caseId),
+    ),
   };
   // Run every case once before repeating any, so that an interrupted drill covers as many cases as possible.
   const all = Array.from({ length: repetitions }, (_, i) =>
@@ -76,15 +79,14 @@ function toAbortedRun({ caseId, title, repetition, startedAt, error }: DrillCase
   return error === null ? [] : [{ caseId, title, repetition, startedAt, error }];
 }
 
-const INTERRUPTED_REASON = "the drill was interrupted";
-
 function toNotRunEntries(
   left: readonly { readonly drillCase: DrillCase; readonly repetition: number }[],
 ): SkippedRun[] {
   return left.map(({ drillCase: { id, title }, repetition }) => ({
     caseId: id,
     title,
-    why: `repetition ${repetition}: ${INTERRUPTED_REASON}; resume with: npm run gvfx -- drill singleton --continue`,
+    repetition,
+    why: `repetition ${repetition}: the drill was interrupted; resume with: npm run gvfx -- drill singleton --continue`,
   }));
 }
 

@@ -204,6 +204,8 @@ export interface DrillHostInfo {
 export interface SkippedRun {
   readonly caseId: string;
   readonly title: string;
+  /** The repetition that an interruption prevented. Absent if the whole case was left out. */
+  readonly repetition?: number;
   readonly why: string;
 }
 

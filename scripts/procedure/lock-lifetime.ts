@@ -2,6 +2,7 @@
 import { setMaxListeners } from "node:events";
 import type { Claim, HeldClaim } from "./claims";
 import { CommandInterrupted, UserError } from "../command/errors";
+import { isRecord } from "../command/json";
 import { withWriteGuard } from "../command/write-guard";
 
 export interface HeldMutex {
@@ -91,7 +92,7 @@ export async function withLocks<T>(
     failed = false;
     return result;
   } catch (error) {
-    const isBareAbort = error instanceof CommandInterrupted || /abort/i.test(String(error));
+    const isBareAbort = error instanceof CommandInterrupted || isCausedByAbort(error);
     const { reason } = claimLost.signal;
     throw claim?.guard?.revoked.reason ?? (isBareAbort && reason instanceof UserError ? reason : error);
   } finally {
@@ -121,4 +122,9 @@ function endClaim(claim: HeldClaim, end: ProcedureEndState): Promise<void> {
     case "half-done":
       return claim.suspend({ deployable: end.deployable });
   }
+}
+
+/** Returns whether an error, or one of its causes, is the one that Node.js raises for an aborted signal. */
+function isCausedByAbort(error: unknown): boolean {
+  return isRecord(error) && (error.name === "AbortError" || isCausedByAbort(error.cause));
 }

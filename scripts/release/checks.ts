@@ -18,6 +18,7 @@ import { createConvexQueryClient } from "../systems/convex/queries";
 import type { AppJobImages } from "../systems/nomad/app-images";
 import type { AllocationListEntry } from "../systems/nomad/schemas";
 import type { GatewayErrorRateSource } from "./error-rate";
+import { ReleaseCheckFailed } from "./failure";
 import {
   checkMarketDataReport,
   findRegressions,
@@ -79,8 +80,8 @@ export async function waitUntilAllocationsRunImages(
   };
   await poll(DEPLOYMENT_TIMEOUT, (jobs) => !jobs.some(({ deploying }) => deploying));
   const jobs = await poll(SETTLE_TIMEOUT, (all) => all.flatMap(findProblems).length === 0);
-  const problems = jobs.flatMap(findProblems);
-  if (problems.length > 0) throw new Error(problems.join("; "));
+  const failed = jobs.find((job) => findProblems(job).length > 0);
+  if (failed) throw new ReleaseCheckFailed(jobs.flatMap(findProblems).join("; "), failed.job);
   return `${jobs.flatMap(({ allocations }) => allocations).length} run the images`;
 }
 

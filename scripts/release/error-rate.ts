@@ -1,11 +1,11 @@
 /** Measures the share of requests that fail behind the gateways, and decides whether a release has raised it. */
-import type { GatewayService } from "../../contracts/services";
+import { JOBS, type GatewayService } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { errorMessage } from "../command/format";
-import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../command/outcome";
+import { failedOutcome, inconclusiveOutcome, passedOutcome } from "../command/outcome";
 import { pollUntil, type PollOptions } from "../command/poll";
 import type { RequestCounts, RequestCountsByService } from "../systems/app/gateway";
-import type { StepProgressCallback } from "./operations";
+import type { ErrorRateOutcome, StepProgressCallback } from "./operations";
 import { InconclusiveResultError } from "../procedure/observe";
 
 const SERVICES: readonly GatewayService[] = ["api", "frontend", "rl-service"];
@@ -163,8 +163,8 @@ interface ErrorRateLimits {
    * existing errors still passes.
    */
   readonly before: Readonly<Record<string, number>>;
-  /** Extra check that runs after each sampling round. If it returns a message, the release fails. */
-  readonly findOtherFailure?: () => Promise<string | undefined>;
+  /** Check of the worker that runs after each sampling round. If it returns a message, the release fails. */
+  readonly findWorkerFailure?: () => Promise<string | undefined>;
 }
 
 /**
@@ -173,32 +173,37 @@ interface ErrorRateLimits {
  */
 export async function watchErrorRate(
   options: ErrorRateOptions,
-  { maxErrorRate, before, findOtherFailure }: ErrorRateLimits,
+  { maxErrorRate, before, findWorkerFailure }: ErrorRateLimits,
   report: StepProgressCallback,
-): Promise<CheckOutcome> {
+): Promise<ErrorRateOutcome> {
   const sampler = new RequestSampler(options);
   const logs = "read the service's log with gvfx logs";
   const summarize = (): string =>
     SERVICES.map(
       (service) => `${service} ${sampler.total(service).failures} of ${sampler.total(service).attempts} failed`,
     ).join(", ");
-  const findExcess = (limitOf: (service: GatewayService) => number): string | undefined => {
+  const findExcess = (limitOf: (service: GatewayService) => number): { job: string; detail: string } | undefined => {
     for (const service of SERVICES)
       for (const counts of [sampler.total(service, RECENT_WINDOW), sampler.total(service)])
         if (counts.failingRounds >= MIN_FAILING_ROUNDS && rateOf(counts) > limitOf(service))
-          return (
-            `${counts.failures} of ${counts.attempts} requests to ${service} failed (${percent(rateOf(counts))}); ` +
-            `rollout.maxErrorRate is ${percent(maxErrorRate)}, and ${percent(before[service] ?? 0)} failed before the release`
-          );
+          return {
+            job: `gvfx-${service}`,
+            detail:
+              `${counts.failures} of ${counts.attempts} requests to ${service} failed (${percent(rateOf(counts))}); ` +
+              `rollout.maxErrorRate is ${percent(maxErrorRate)}, and ${percent(before[service] ?? 0)} failed before the release`,
+          };
     return undefined;
   };
   const inheritedLimit = (service: GatewayService): number =>
     Math.max(maxErrorRate, Math.min(maxErrorRate + (before[service] ?? 0), MAX_INHERITED_LIMIT));
+  let job: string | undefined;
   const regression = await sampler.run(async () => {
     report(summarize());
-    return findExcess(inheritedLimit) ?? findOtherFailure?.();
+    const excess = findExcess(inheritedLimit);
+    job = excess?.job ?? JOBS.worker;
+    return excess?.detail ?? findWorkerFailure?.();
   });
-  if (regression) return failedOutcome(regression, logs);
+  if (regression) return { ...failedOutcome(regression, logs), job };
   if (sampler.isOffline())
     throw new InconclusiveResultError(`the release's error rate could not be monitored: ${sampler.formatErrors()}`);
   const unobserved = SERVICES.filter(
@@ -206,10 +211,13 @@ export async function watchErrorRate(
   );
   const unreadable = sampler.formatErrors();
   if (unobserved.length > 0)
-    return failedOutcome(
-      `too few responses from ${unobserved.join(", ")} to measure an error rate: ${unreadable || summarize()}`,
-      logs,
-    );
-  const doubt = findExcess(() => maxErrorRate) ?? unreadable;
+    return {
+      ...failedOutcome(
+        `too few responses from ${unobserved.join(", ")} to measure an error rate: ${unreadable || summarize()}`,
+        logs,
+      ),
+      job: `gvfx-${unobserved[0]}`,
+    };
+  const doubt = findExcess(() => maxErrorRate)?.detail ?? unreadable;
   return doubt ? inconclusiveOutcome(doubt, logs) : passedOutcome(summarize());
 }

@@ -17,7 +17,7 @@ import type { ReleaseResult } from "./procedure";
  */
 export function formatReleaseResult(result: ReleaseResult, lockFile: string, gvfx: string): string {
   if (result.outcome === "declined") return "Declined: nothing was changed.";
-  const { outcome, serving, failure, warnings } = result;
+  const { outcome, serving, failure, failedJob = JOBS.api, warnings } = result;
   const name = `${formatRelease(serving)} ${serving.subject}`.trimEnd();
   const summary = {
     released: [
@@ -31,7 +31,7 @@ export function formatReleaseResult(result: ReleaseResult, lockFile: string, gvf
     reverted: [
       `The release failed and was rolled back: ${failure}`,
       `Serving, and pinned in ${lockFile}: ${name}`,
-      `Fix: find the cause, for example with ${gvfx} logs ${/worker/.test(failure ?? "") ? JOBS.worker : JOBS.api} --since 15m, and release a new commit`,
+      `Fix: find the cause, for example with ${gvfx} logs ${failedJob} --since 15m, and release a new commit`,
     ],
   }[outcome];
   const unhealthy = ["These checks did not pass:", ...warnings.map((warning) => `  ${warning}`), `Fix: ${gvfx} status`];

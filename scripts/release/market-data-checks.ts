@@ -19,7 +19,7 @@ export const EXCHANGE_COMPARISON_CHECK_ID = "exchange-comparison";
  * ID prefix of the checks that report a function missing from the app's exports. Each function has its own check ID, so
  * that a newly missing one counts as a regression.
  */
-const MISSING_FUNCTION = "app-function:";
+export const MISSING_FUNCTION = "app-function:";
 /** Prefix that marks a check as inconclusive in the baseline (the results from before the release). */
 const INCONCLUSIVE = "inconclusive:";
 

@@ -22,6 +22,9 @@ interface AppDeploy {
   readonly beforeApply: () => Promise<void>;
 }
 
+/** The outcome of monitoring a release, with the job at fault if it failed. */
+export type ErrorRateOutcome = CheckOutcome & { readonly job?: string };
+
 /**
  * The operations that a release performs. Those that change something are idempotent, so that a resumed release can
  * repeat all of them.
@@ -60,7 +63,7 @@ export interface ReleaseOperations {
    * Monitors the error rate and the worker after a release. A problem that existed before the release gives an
    * inconclusive result instead of a failure.
    */
-  watchErrorRate(baseline: PreReleaseHealthBaseline, report: StepProgressCallback): Promise<CheckOutcome>;
+  watchErrorRate(baseline: PreReleaseHealthBaseline, report: StepProgressCallback): Promise<ErrorRateOutcome>;
   /**
    * Runs the smoke checks. After a rollback, it does not wait for the restored worker to first poll the exchange or to
    * compare its market data with the exchange's.

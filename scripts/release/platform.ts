@@ -217,12 +217,12 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     async watchErrorRate({ errorRates: before, failingChecks }, report) {
       const { watch: duration, maxErrorRate } = env.rollout;
       const gateways = await runDetectingSuspendOrDisconnect(() => createGatewayErrorRateSources(connection), 2);
-      const findOtherFailure = async (): Promise<string | undefined> => {
+      const findWorkerFailure = async (): Promise<string | undefined> => {
         // Ignore a failed read, because the smoke checks later read the same task events.
         const { verdict, detail } = checkWorkerStable(await readWorkers().catch(() => []), Date.now(), deployBegan);
         return verdict !== "fail" || failingChecks.includes(WORKER_STABLE_CHECK_ID) ? undefined : detail;
       };
-      return watchErrorRate({ gateways, duration, signal }, { maxErrorRate, before, findOtherFailure }, report);
+      return watchErrorRate({ gateways, duration, signal }, { maxErrorRate, before, findWorkerFailure }, report);
     },
     runSmokeChecks(failing, after) {
       const runOnce = (): Promise<CheckResult[]> =>

@@ -18,6 +18,7 @@ import {
   type PreReleaseHealthBaseline,
   type ReleaseHistory,
 } from "../systems/app/release-history";
+import { findCheckedJob, findFailedJob, ReleaseCheckFailed } from "./failure";
 import {
   beginRelease,
   finishRelease,
@@ -57,6 +58,8 @@ export type ReleaseResult =
       readonly serving: Release;
       /** Why the release was reverted. */
       readonly failure?: string;
+      /** The job at fault, if it is known. */
+      readonly failedJob?: string;
       /** The checks that did not pass for the release that is now deployed. */
       readonly warnings: readonly string[];
     };
@@ -156,7 +159,7 @@ export class ReleaseProcedure {
       );
       const failure = errorMessage(error).split("\n")[0].slice(0, MAX_FAILURE_LENGTH);
       // Record the failure first, so that a resumed run continues the rollback. Roll back even if Consul is down.
-      const failed = { ...release, failure };
+      const failed = { ...release, failure, failedJob: findFailedJob(error) };
       await this.save(beginRelease(this.history, failed)).catch((cause: unknown) => {
         if (isOvertaken(cause)) throw cause;
       });
@@ -197,8 +200,8 @@ export class ReleaseProcedure {
       CHECK_ATTEMPTS,
     );
     await this.step("Watch the error rate and the worker", async (report) => {
-      const { verdict, detail } = await operations.watchErrorRate(baseline, report);
-      if (verdict === "fail") throw new Error(detail);
+      const { verdict, detail, job } = await operations.watchErrorRate(baseline, report);
+      if (verdict === "fail") throw new ReleaseCheckFailed(detail, job);
       if (verdict === "inconclusive") warnings.push(detail);
       return detail;
     });
@@ -209,7 +212,11 @@ export class ReleaseProcedure {
     const failing = await this.smoke(baseline, "release");
     const failedBefore = (check: CheckResult): boolean => wasFailingBeforeRelease(check, baseline.failingChecks);
     const regressions = findRegressions(failing, baseline.failingChecks);
-    if (regressions.length > 0) throw new Error(`smoke checks failed: ${regressions.map(formatCheck).join("; ")}`);
+    if (regressions.length > 0)
+      throw new ReleaseCheckFailed(
+        `smoke checks failed: ${regressions.map(formatCheck).join("; ")}`,
+        findCheckedJob(regressions[0].id),
+      );
     return failing.map((check) => formatCheck(check) + (failedBefore(check) ? " (as before the release)" : ""));
   }
 
@@ -244,10 +251,10 @@ export class ReleaseProcedure {
       }),
     );
     const warnings = (await this.smoke(pending.baseline, "rollback")).map(formatCheck);
-    const { failure } = pending;
+    const { failure, failedJob } = pending;
     await this.save(finishRelease(this.history, failure === undefined ? "deployed" : "failed"));
     const serving = findLastDeployedRelease(this.history)!;
-    return { outcome: failure === undefined ? "rolled-back" : "reverted", serving, failure, warnings };
+    return { outcome: failure === undefined ? "rolled-back" : "reverted", serving, failure, failedJob, warnings };
   }
 
   /**

@@ -7,12 +7,27 @@ import { refuseInDryRun } from "../command/write-guard";
 import { quoteServerText } from "../command/plain-text";
 
 /** Why a Docker command failed. */
-type DockerFailureReason = "no-program" | "not-running" | "permission" | "no-container" | "interrupted" | "failed";
+type DockerFailureReason =
+  "no-program" | "not-running" | "permission" | "no-container" | "no-image" | "not-frozen" | "interrupted" | "failed";
+
+/** Docker reports these failures only as text. */
+const FAILURE_PATTERNS: readonly (readonly [RegExp, DockerFailureReason])[] = [
+  [/No such container|is not running|no such object|marked for removal/i, "no-container"],
+  [/No such image|Unable to find image|image not known/i, "no-image"],
+  [/unable to freeze/, "not-frozen"],
+];
+
+/** Returns why a Docker command failed, given its error output. */
+export function classifyDockerFailure(output: string): DockerFailureReason {
+  return FAILURE_PATTERNS.find(([pattern]) => pattern.test(output))?.[1] ?? "failed";
+}
 
 export class DockerError extends Error {
   constructor(
     readonly reason: DockerFailureReason,
     message: string,
+    /** The exit code of the Docker command, which `run` and `exec` take from the container. */
+    readonly status?: number,
   ) {
     super(message);
     this.name = "DockerError";
@@ -129,8 +144,9 @@ export class DockerClient {
     if (status === 0) return output;
     const detail = stderr.trim() || output.trim() || `status ${status}`;
     throw new DockerError(
-      /No such container|is not running|no such object/i.test(detail) ? "no-container" : "failed",
+      classifyDockerFailure(detail),
       `docker ${args.slice(0, 4).join(" ")} failed: ${quoteServerText(detail)}`,
+      status,
     );
   }
 

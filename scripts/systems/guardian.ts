@@ -15,7 +15,7 @@ import {
 import { APP_STATUS_REPORT_HTTP_PATH } from "../../runtime/shared/work-report";
 import { gvfxInvocation } from "../command/invocation";
 import type { AllocationAddress, Connection } from "./connection";
-import type { TransportOptions } from "./http";
+import { UnexpectedResponse, type TransportOptions } from "./http";
 import { NomadApi } from "./nomad/api";
 import { NomadVariablesClient } from "./nomad/variables";
 
@@ -153,9 +153,9 @@ export async function readOpenAlertsAndSilences(
   const guardians = await locateAllocations(connection, JOBS.guardian, { signal });
   if (guardians.length === 0) throw new Error(`${JOBS.guardian} is not running. Fix: ${gvfx} deploy cutover`);
   const requests = guardians.map((guardian) => connection.readAllocation(guardian, OPEN_PAGES_HTTP_PATH, signal));
-  const response = await Promise.any(requests).catch(({ errors: [{ message }] }: AggregateError) => {
-    const fix = /\b404$/.test(message) ? `. The guardian is of an earlier version. Fix: ${gvfx} deploy cutover` : "";
-    throw new Error(message + fix);
+  const response = await Promise.any(requests).catch(({ errors: [cause] }: AggregateError) => {
+    if (!(cause instanceof UnexpectedResponse && cause.status === 404)) throw cause;
+    throw new Error(`${cause.message}. The guardian is of an earlier version. Fix: ${gvfx} deploy cutover`, { cause });
   });
   const report = pageReportSchema.parse(response);
   if (!report.isComplete)

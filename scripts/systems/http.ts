@@ -40,6 +40,7 @@ type UnreachableReason =
   | "not-tls"
   | "client-certificate"
   | "interrupted"
+  | "too-large"
   | "other";
 
 /** A request got no HTTP response. */
@@ -217,7 +218,7 @@ function sendRequest(url: string, options: RequestOptions): Promise<HttpResponse
         chunks.push(chunk);
         length += chunk.length;
         if (length > MAX_BODY_BYTES)
-          send.destroy(new Unreachable("other", `${host} answered with more than ${MAX_BODY_BYTES} bytes`, true));
+          send.destroy(new Unreachable("too-large", `${host} answered with more than ${MAX_BODY_BYTES} bytes`, true));
       });
       response.once("error", failed);
       response.once("end", () => {

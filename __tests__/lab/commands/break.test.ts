@@ -235,7 +235,7 @@ describe("network faults", () => {
   });
 
   test("the slow fault fails on a kernel without sch_netem, suggests modprobe, and is not recorded as active", async () => {
-    engine.answers.set("run", { status: 1, output: "", stderr: "gvfx: no netem" });
+    engine.answers.set("run", { status: 69, output: "", stderr: "" });
     await expect(breaker().break("slow", ["openbao"], { delay: Duration.ms(50) })).rejects.toThrow(
       /sch_netem.*modprobe/s,
     );

@@ -64,7 +64,12 @@ test("--accept is refused for a step that cannot be overridden, for an unknown s
 });
 
 test("a failing rollback trigger stops the cutover before the next step, and the output suggests rolling back first", async () => {
-  clients.planted.triggers = { verdict: "fail", detail: "apiErrorRatio: 0.2", fix: "" };
+  clients.planted.triggers = {
+    verdict: "fail",
+    detail: "apiErrorRatio: 0.2",
+    fix: "",
+    failedTriggers: ["apiErrorRatio"],
+  };
   expect((await operator.reads("a roll-back is due", "run")).status).toBe(1);
 });
 

@@ -32,7 +32,13 @@ const read = (entries: readonly GuardianLedgerEntry[], now: number) =>
   computeRollbackTriggerStatus(entries, { now: new Date(minute(now)), silentAfter: SILENT, triggers: TRIGGERS });
 
 test("when the guardian has written no ledger entries, its status has no verdict and the rollback trigger check is inconclusive", () => {
-  expect(read([], 0)).toEqual({ verdict: undefined, healthySince: undefined, silentFor: Infinity, failing: [] });
+  expect(read([], 0)).toEqual({
+    verdict: undefined,
+    healthySince: undefined,
+    silentFor: Infinity,
+    failing: [],
+    failedTriggers: [],
+  });
   expect(judgeRollbackTriggers(read([], 0), SILENT, "roll back")).toMatchObject({
     verdict: "inconclusive",
     detail: expect.not.stringContaining("Infinity"),
@@ -41,7 +47,7 @@ test("when the guardian has written no ledger entries, its status has no verdict
 
 test("the platform counts as healthy since the guardian's first ledger entry as long as passing summaries keep arriving", () => {
   const seen = read([start(0), summary(5), summary(15), summary(25)], 30);
-  expect(seen).toEqual({ verdict: "pass", healthySince: minute(0), silentFor: 300, failing: [] });
+  expect(seen).toEqual({ verdict: "pass", healthySince: minute(0), silentFor: 300, failing: [], failedTriggers: [] });
   expect(judgeRollbackTriggers(seen, SILENT, "roll back")).toMatchObject({ verdict: "pass" });
 });
 
@@ -53,6 +59,7 @@ test("a failing rollback trigger is reported, and once it recovers the platform 
     failing: ["apiErrorRatio: reason 15"],
   });
   expect(judgeRollbackTriggers(read(failing, 16), SILENT, "roll back")).toEqual({
+    failedTriggers: ["apiErrorRatio"],
     verdict: "fail",
     detail: "apiErrorRatio: reason 15",
     fix: "roll back",

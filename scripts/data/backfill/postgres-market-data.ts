@@ -5,7 +5,7 @@
 import { FEED_DEFINITIONS, TABLE_NAME_BY_FEED } from "../../../contracts/markets";
 import { quoteSqlLiteral } from "../../../contracts/sql";
 import type { MarketDataReader } from "./market-data";
-import type { SqlDatabase } from "../../systems/legacy/psql";
+import { isUndefinedTable, type SqlDatabase } from "../../systems/legacy/psql";
 
 type TimesByPair = ReadonlyMap<string, readonly number[]>;
 
@@ -26,7 +26,7 @@ export function createPostgresMarketDataReader(
   /** Runs a query, treating a missing table as empty: the app creates its tables on first write. */
   const queryOrEmpty: SqlDatabase["query"] = (sql) =>
     rawQuery(sql).catch((error: Error) => {
-      if (/relation "\w+" does not exist/.test(error.message)) return [];
+      if (isUndefinedTable(error)) return [];
       throw error;
     });
   /** Caches the latest query result of each table and interval. */

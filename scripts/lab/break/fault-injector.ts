@@ -1,7 +1,7 @@
 /** Injects faults into the lab and reverts them. Active faults are recorded on disk. */
 import { Duration } from "../../../contracts/units";
 import { filterNomadServers, type LabMachineDefinition } from "../../systems/lab/machines";
-import type { ContainerNetwork } from "../../systems/docker";
+import { DockerError, type ContainerNetwork } from "../../systems/docker";
 import type { NomadAllocation } from "../../systems/nomad/client";
 import { runningTasks, type RunningTask } from "../../health/logs-and-exec/tasks";
 import { groupBy } from "../../command/collections";
@@ -356,7 +356,7 @@ export class FaultInjector {
   private async freeze(container: string): Promise<void> {
     await retry(() => this.props.engine.text(["pause", container]), {
       attempts: FREEZE_ATTEMPTS,
-      retryIf: ({ message }) => /unable to freeze/.test(message),
+      retryIf: (error) => error instanceof DockerError && error.reason === "not-frozen",
       pauseMs: FREEZE_RETRY_INTERVAL.milliseconds,
     });
   }

@@ -1,6 +1,6 @@
 /** Runs scripts in a container's network namespace from a sidecar container, because most images lack iptables. */
 import { DockerError, type ContainerNetwork, type DockerClient } from "../../systems/docker";
-import { isNetemMissingError } from "./network";
+import { NETEM_MISSING_EXIT_CODE } from "./network";
 
 export interface NetworkNamespaceRunnerProps {
   readonly engine: DockerClient;
@@ -39,14 +39,14 @@ export class NetworkNamespaceRunner {
       ]);
     } catch (error) {
       if (!(error instanceof DockerError)) throw error;
-      if (isNetemMissingError(error.message))
+      if (error.status === NETEM_MISSING_EXIT_CODE)
         throw new DockerError(
           "failed",
           "the Docker host's kernel cannot delay packets (it has no sch_netem), and nothing was changed. " +
             "On Linux: sudo modprobe sch_netem, where the distribution has it. " +
             "Otherwise use the pause or partition fault instead",
         );
-      if (/No such image|Unable to find image|image not known/i.test(error.message))
+      if (error.reason === "no-image")
         throw new DockerError(
           "failed",
           `the image ${toolImage}, which provides iptables and tc for network faults, is not in the Docker daemon; build it with: node scripts/lab/images.mjs node`,

@@ -32,7 +32,8 @@ export const MTU_BLACK_HOLE_MAX_PACKET_BYTES = 1_200;
 
 /** Built-in iptables chains that jump to a fault's chain: FORWARD for tasks, INPUT and OUTPUT for agents. */
 const BUILT_IN_CHAINS = ["INPUT", "OUTPUT", "FORWARD"];
-const NETEM_MISSING = "gvfx: no netem";
+/** Exit code of the delay script if the kernel lacks the netem module. */
+export const NETEM_MISSING_EXIT_CODE = 69;
 
 /**
  * Returns a script that drops a machine's traffic to and from the lab's network. Local traffic still passes, as does
@@ -139,7 +140,7 @@ export function buildAddDelayScript({ address, prefixLength }: ContainerNetwork,
     "set -eu",
     findInterfaceScript(`${address}/${prefixLength}`),
     `said=$(tc qdisc replace dev "$device" root netem delay ${delay.milliseconds}ms 2>&1) && exit 0`,
-    `case $said in *"qdisc kind is unknown"*) echo '${NETEM_MISSING}' >&2 ;; *) echo "$said" >&2 ;; esac`,
+    `case $said in *"qdisc kind is unknown"*) exit ${NETEM_MISSING_EXIT_CODE} ;; *) echo "$said" >&2 ;; esac`,
     "exit 1",
   ].join("\n");
 }
@@ -151,11 +152,6 @@ export function buildRemoveDelayScript({ address, prefixLength }: ContainerNetwo
     findInterfaceScript(`${address}/${prefixLength}`),
     `if tc qdisc show dev "$device" root | grep -q netem; then tc qdisc del dev "$device" root; fi`,
   ].join("\n");
-}
-
-/** Whether an error message says that the kernel lacks the netem module, which packet delays need. */
-export function isNetemMissingError(message: string): boolean {
-  return message.includes(NETEM_MISSING);
 }
 
 /** Returns shell code that sets $device to the network interface with an address in the subnet. */

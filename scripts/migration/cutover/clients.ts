@@ -119,7 +119,12 @@ export interface RollbackTriggerStatus {
   readonly silentFor: number;
   /** The rollback triggers whose latest verdict is "fail", each as "<trigger>: <reason>". */
   readonly failing: readonly string[];
+  /** The names of those triggers. */
+  readonly failedTriggers: readonly string[];
 }
+
+/** The verdict of the rollback triggers, and the names of those that fail. */
+export type RollbackTriggerOutcome = CheckOutcome & { readonly failedTriggers?: readonly string[] };
 
 export interface CandleAndFundingCoverage {
   readonly outcome: CheckOutcome;
@@ -168,7 +173,7 @@ export interface CutoverClients {
    */
   guardianEntries(since: Date): Promise<readonly GuardianLedgerEntry[]>;
   /** Evaluates the rollback triggers from the latest event log entries of the guardian (the monitoring job). */
-  triggers(): Promise<CheckOutcome>;
+  triggers(): Promise<RollbackTriggerOutcome>;
   /** Undoes the data move, as `gvfx data move undo` does, so that legacy uses its own Convex again. */
   undoDataMove(signal: AbortSignal, claim?: PlannedDowntimeAnnouncer): Promise<StepOutcome>;
   /** Records in Consul whether post-cutover monitoring passed. Terraform checks this before legacy is retired. */

@@ -65,7 +65,7 @@ export function formatCutoverResult(
         ...(direction === "forward" ? [`  or roll back: ${commands.rollBack}`] : []),
       ].join("\n");
     case "triggered": {
-      const failed = Object.entries(triggerWindows).filter(([name]) => execution.detail.includes(name));
+      const failed = Object.entries(triggerWindows).filter(([name]) => execution.failedTriggers?.includes(name));
       const minutes = Math.ceil(Math.max(0, ...failed.map(([, window]) => window.seconds)) / 60);
       const wait = minutes > 0 ? `wait ${minutes}m for the failure to leave the trigger's window, then: ` : "";
       return [

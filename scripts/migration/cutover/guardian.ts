@@ -1,9 +1,9 @@
 /**
  * Derives the status of the guardian (the monitoring job) from its event log, for the cutover's gates. Performs no I/O.
  */
-import { failedOutcome, inconclusiveOutcome, type CheckOutcome } from "../../command/outcome";
+import { failedOutcome, inconclusiveOutcome } from "../../command/outcome";
 import type { Duration } from "../../../contracts/units";
-import type { RollbackTriggerStatus } from "./clients";
+import type { RollbackTriggerOutcome, RollbackTriggerStatus } from "./clients";
 import { type GuardianLedgerEntry, guardianLedgerEntrySchema } from "./guardian-entry";
 
 /**
@@ -43,9 +43,7 @@ export function computeRollbackTriggerStatus(
     else healthySince ??= at;
   }
   const silentFor = newest === undefined ? Infinity : (now.getTime() - newest) / 1_000;
-  const failing = [...latestVerdicts]
-    .filter(([, { verdict }]) => verdict === "fail")
-    .map(([trigger, { reason }]) => `${trigger}: ${reason}`);
+  const failed = [...latestVerdicts].filter(([, { verdict }]) => verdict === "fail");
   const isHealthy = healthySince !== undefined && silentFor <= silentAfter.seconds;
   return {
     verdict:
@@ -54,7 +52,8 @@ export function computeRollbackTriggerStatus(
         : combineVerdicts(triggers.map((trigger) => latestVerdicts.get(trigger)?.verdict ?? "inconclusive")),
     healthySince: isHealthy ? new Date(healthySince!).toISOString() : undefined,
     silentFor,
-    failing,
+    failing: failed.map(([trigger, { reason }]) => `${trigger}: ${reason}`),
+    failedTriggers: failed.map(([trigger]) => trigger),
   };
 }
 
@@ -86,11 +85,11 @@ function combineVerdicts(verdicts: readonly string[]): string {
  * measure until traffic reaches Nomad.
  */
 export function judgeRollbackTriggers(
-  { failing, verdict, silentFor }: RollbackTriggerStatus,
+  { failing, failedTriggers, verdict, silentFor }: RollbackTriggerStatus,
   silentAfter: Duration,
   rollBack: string,
-): CheckOutcome {
-  if (failing.length > 0) return failedOutcome(failing.join("; "), rollBack);
+): RollbackTriggerOutcome {
+  if (failing.length > 0) return { ...failedOutcome(failing.join("; "), rollBack), failedTriggers };
   if (silentFor > silentAfter.seconds)
     return inconclusiveOutcome(
       Number.isFinite(silentFor)

@@ -3,11 +3,11 @@
  * same command resumes after being killed at any point.
  */
 import { CommandInterrupted } from "../../command/errors";
-import type { CheckOutcome } from "../../command/outcome";
 import type { HeldClaim } from "../../procedure/claims";
 import { createStepTitleReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { ProcedureStepSequence } from "../../procedure/step";
+import type { RollbackTriggerOutcome } from "./clients";
 import {
   findLedgerHead,
   EMPTY_LEDGER_HASH,
@@ -35,7 +35,7 @@ interface CutoverRunOptions<Clients> {
   /** Every step that a plan may name. */
   readonly steps: readonly CutoverStepDefinition<Clients>[];
   /** Evaluates the rollback triggers. Called before every forward step. */
-  readonly triggers: () => Promise<CheckOutcome>;
+  readonly triggers: () => Promise<RollbackTriggerOutcome>;
   /** Step ids whose inconclusive verdict the operator accepts, mapped to the reason to record in the ledger. */
   readonly accept: ReadonlyMap<string, string>;
   readonly say: (line: string) => void;
@@ -53,7 +53,13 @@ export type CutoverRunResult =
       /** Whether the operator may override this verdict with `--accept`. */ readonly acceptable: boolean;
     }
   /** A rollback trigger detected a problem, so `step` was not started. `changed`: a rollback has something to revert. */
-  | { readonly outcome: "triggered"; readonly step: string; readonly detail: string; readonly changed: boolean }
+  | {
+      readonly outcome: "triggered";
+      readonly step: string;
+      readonly detail: string;
+      readonly changed: boolean;
+      readonly failedTriggers?: readonly string[];
+    }
   | { readonly outcome: "interrupted"; readonly step: string }
   /** The run lost its lock on the ledger or its Consul lock against other commands, and stops as after an interrupt. */
   | { readonly outcome: "lock-lost"; readonly step: string }
@@ -145,12 +151,12 @@ function defineCutoverProcedure<Clients>(options: CutoverRunOptions<Clients>): P
   }
 
   async function checkTriggers(step: string): Promise<void> {
-    const { verdict, detail } = await triggers();
+    const { verdict, detail, failedTriggers } = await triggers();
     if (verdict !== "fail") return;
     await record({ kind: "triggered", step, detail });
     const { startedForwardSteps } = replayLedger(entries);
     const changed = steps.some(({ id, kind }) => kind === "change" && startedForwardSteps.has(id));
-    throw new CutoverStopped({ outcome: "triggered", step, detail, changed });
+    throw new CutoverStopped({ outcome: "triggered", step, detail, changed, failedTriggers });
   }
 
   async function checkGate(step: string, outcome: StepOutcome): Promise<void> {

@@ -13,6 +13,7 @@ import {
 import { errorMessage } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../connection";
+import { UnexpectedResponse } from "../http";
 import { connectToLegacyDatabase } from "../legacy/connect";
 import { createAppApiReader } from "./reader";
 
@@ -46,7 +47,7 @@ const readingSchema: z.ZodType<PositionsReading> = z.discriminatedUnion("hasKey"
 export async function readPositions(connection: Connection): Promise<PositionsReading> {
   const read = createAppApiReader(connection, "nomad");
   const answer = await read(POSITIONS_PATH).catch((cause: unknown) => {
-    if (!errorMessage(cause).endsWith(" 404")) throw cause;
+    if (!(cause instanceof UnexpectedResponse && cause.status === 404)) throw cause;
     const fix = `${gvfxInvocation(connection.env.name)} deploy app`;
     throw new Error(
       `the app's API cannot report positions: an earlier version of the platform deployed it. Fix: ${fix}`,

@@ -3,6 +3,7 @@ import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
 import { Duration } from "../../../contracts/units";
 import type { AppApiGetter } from "../../../runtime/guardian/agent-runs";
 import type { Connection } from "../connection";
+import { UnexpectedResponse } from "../http";
 import { readSecretValue } from "../secrets";
 import type { CutoverSide } from "../sides";
 import { sendAppRequest } from "./request";
@@ -21,7 +22,7 @@ export function createAppApiReader(connection: Connection, side?: CutoverSide): 
     const requests = nodes.map(async ({ name, tailnetAddress: address }): Promise<unknown> => {
       const [url] = connection.urls("the app", [{ name, address, port }]);
       const { status, text } = await sendAppRequest(url + path, { side, token, signal: answered.signal, ...TIMEOUTS });
-      if (status !== 200) throw new Error(`GET ${path} answered ${status}`);
+      if (status !== 200) throw new UnexpectedResponse(status, `GET ${path}`);
       return JSON.parse(text);
     });
     return Promise.any(requests)

@@ -35,6 +35,8 @@ const releaseSchema = z.object({
   by: z.string(),
   /** The failure for which the release is being, or was, rolled back. */
   failure: z.string().optional(),
+  /** The job at fault in that failure, if it is known. */
+  failedJob: z.string().optional(),
 });
 
 const baselineSchema = z.object({

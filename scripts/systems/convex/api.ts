@@ -48,7 +48,7 @@ export class ConvexFailure extends Error {
 
 /** Whether a response was too large to be read into memory. */
 export function isResponseTooLarge(error: unknown): boolean {
-  return error instanceof Unreachable && /more than \d+ bytes/.test(error.message);
+  return error instanceof Unreachable && error.reason === "too-large";
 }
 
 interface ConvexApiOptions {
@@ -129,7 +129,7 @@ export class ConvexApi {
     };
     const isUnavailable = (error: Error): boolean =>
       (error instanceof ConvexFailure && error.isTransient) ||
-      (error instanceof Unreachable && ["refused", "other"].includes(error.reason) && !isResponseTooLarge(error));
+      (error instanceof Unreachable && ["refused", "other"].includes(error.reason));
     return retry(callOnce, {
       retryIf: (error) => isUnavailable(error) && Date.now() < deadline,
       onRetry: () => this.pause(),

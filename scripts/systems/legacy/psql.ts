@@ -48,6 +48,9 @@ export function formatLibpqEnvAssignments(url: string): string {
     .join(" ");
 }
 
+/** Returns whether a query failed because a table does not exist. psql's terse errors omit the SQLSTATE. */
+export const isUndefinedTable = ({ message }: Error): boolean => /relation "\w+" does not exist/.test(message);
+
 export interface SqlDatabase {
   /** Description of the database, for messages. */
   readonly address: string;

@@ -23,6 +23,10 @@ import {
   type NomadDeploymentResponse,
 } from "./schemas";
 
+/** Returns whether a Nomad server's RPC to its leader failed, other than by an ACL denial. Nomad gives no code for it. */
+export const isLeaderUnreachable = ({ message }: Error): boolean =>
+  /^rpc error(?!.*(?:permission denied|acl token))/is.test(message);
+
 export interface NomadEndpoint {
   /** One or more servers; each request goes to the first that responds. */
   readonly addresses: readonly string[];

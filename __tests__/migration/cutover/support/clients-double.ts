@@ -67,7 +67,7 @@ export class ClientsDouble implements CutoverClients {
     /** Items that replace those of the guardian's summaries. */
     guardian: Partial<GuardianLedgerEntry>;
     freshData: CheckOutcome;
-    triggers: CheckOutcome;
+    triggers: CheckOutcome & { failedTriggers?: string[] };
     dataBack: CheckOutcome;
   }> = {};
   /** Called before every call. A promise that never settles simulates a kill. */

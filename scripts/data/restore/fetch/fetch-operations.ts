@@ -2,6 +2,7 @@
 import { STREAM_SNAPSHOT_PATHS } from "../../../../contracts/backup-stream";
 import { settleAll } from "../../../command/settle";
 import { streamBetweenNodes } from "../../../systems/ssh-stream";
+import { isPathMissingInSnapshot, isRepositoryFileMissing } from "../../../systems/restic";
 import { retry } from "../../../../runtime/shared/retry";
 import {
   buildDumpSnapshotScript,
@@ -80,7 +81,7 @@ export function createFetchOperations(dependencies: SshDependencies): Pick<Resto
         () => undefined,
       ).catch((error: Error) => {
         // Tolerate a backup without snapshots of Nomad, Consul or Vault: the environment may have disabled them.
-        if (!/not found in snapshot/.test(error.message)) throw error;
+        if (!isPathMissingInSnapshot(error)) throw error;
       });
   }
 
@@ -95,7 +96,7 @@ export function createFetchOperations(dependencies: SshDependencies): Pick<Resto
       };
       await retry(fetchAll, {
         attempts: MAX_FETCH_ATTEMPTS,
-        retryIf: ({ message }) => /does not exist|not found in index|no such file/i.test(message),
+        retryIf: isRepositoryFileMissing,
         signal,
       });
     },

@@ -3,14 +3,13 @@ import { DATA_PLANE_JOBS } from "../../../../contracts/services";
 import { Duration } from "../../../../contracts/units";
 import type { Environment } from "../../../../environments/schema";
 import { runScript } from "../../../systems/ssh";
+import { isLeaderUnreachable } from "../../../systems/nomad/api";
 import { retry } from "../../../../runtime/shared/retry";
 import type { RestoreClients } from "../restore-access";
 import { buildInspectNodeScript, parseNodeFacts } from "./node-facts";
 import type { NodeFacts, RestoreFacts, UnreachableNode } from "../types";
 import { allowInDryRun } from "../../../command/write-guard";
 
-/** Matches a Nomad server's error for a failed RPC to its leader, but not an ACL denial by the leader. */
-const LEADER_UNREACHABLE = /^rpc error(?!.*(?:permission denied|acl token))/is;
 /**
  * Maximum number of queries while Nomad has no leader. An election takes a few seconds, and starts only once the
  * leader's loss is detected.
@@ -59,7 +58,7 @@ export async function inspectJobs(
 ): Promise<NonNullable<RestoreFacts["jobs"]>> {
   return retry(() => access.jobs().facts(), {
     attempts: ELECTION_MAX_ATTEMPTS,
-    retryIf: ({ message }) => LEADER_UNREACHABLE.test(message),
+    retryIf: isLeaderUnreachable,
     pauseMs: every.milliseconds,
     signal,
   }).catch((error: Error) => {

@@ -1,4 +1,5 @@
 /** Reads a running task's log with `docker logs`, which timestamps every line but keeps only the last few megabytes. */
+import { classifyDockerFailure, DockerError } from "../../../systems/docker";
 import type { StartedTask } from "../../../systems/nomad/task-logs";
 import { containerName } from "../tasks";
 
@@ -32,6 +33,6 @@ export async function readContainerLog(
     // Docker stores a long line in parts of 16 KiB, and prints the line's time before each.
     else if (stamp > (after ?? "")) onLine(text.replaceAll(`${stamp} `, ""), stamp);
   }).catch((error: unknown) => {
-    throw dockerError ? new Error(dockerError, { cause: error }) : error;
+    throw dockerError ? new DockerError(classifyDockerFailure(dockerError), dockerError) : error;
   });
 }

@@ -3,6 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { groupBy } from "../../../command/collections";
 import { errorMessage, pluralize } from "../../../command/format";
 import { LogsUnavailable, type StartedTask, type NomadTaskLogs } from "../../../systems/nomad/task-logs";
+import { DockerError } from "../../../systems/docker";
 import { readContainerLog, formatDockerTimestamp, type RunOnNode } from "./container";
 import { searchLogFiles } from "./nomad-files";
 import { createLineMatcher, MatchingLogLineBuffer, type LogQuery } from "./selection";
@@ -31,11 +32,6 @@ interface TaskLog {
 const PARALLEL_READS = 4;
 /** Interval at which `--follow` checks for new or restarted tasks, whose logs are then read from the start. */
 const POLL_INTERVAL_MS = 2_000;
-/**
- * Matches Docker's errors for a removed container. They are expected during a release or a restart, because Nomad
- * briefly reports a task as running after its container is removed.
- */
-const CONTAINER_REMOVED = /No such container|marked for removal/;
 const UNKNOWN_TIME = "(time unknown)".padEnd(new Date(0).toISOString().length);
 
 export class JobLogSearch {
@@ -116,7 +112,8 @@ export class JobLogSearch {
       this.cursors.set(taskKey(task), stamp);
       if (isMatch(text)) this.context.write(formatLine(task, text, Date.parse(stamp)));
     }).catch((error: unknown) => {
-      if (!CONTAINER_REMOVED.test(errorMessage(error))) throw error;
+      // During a release or a restart, Nomad briefly reports a task as running after its container is removed.
+      if (!(error instanceof DockerError && error.reason === "no-container")) throw error;
     });
   }
 
