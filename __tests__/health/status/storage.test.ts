@@ -92,7 +92,9 @@ test.each([
 ])(
   "the backup warning '%s' is a status problem, except for any note that the backup ran on the data node",
   async (warning, expected) => {
-    expect((await collect({ runs: { warning } })).problems.map(({ what }) => what)).toEqual(expected);
+    const node = warning.startsWith("the run was on the data node") ? "server-1" : "server-2";
+    const { problems } = await collect({ runs: { warning, node, dataNode: "server-1" } });
+    expect(problems.map(({ what }) => what)).toEqual(expected);
   },
 );
 

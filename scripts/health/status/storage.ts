@@ -7,6 +7,7 @@ import { REHEARSAL_STATUS_VARIABLE } from "../../../contracts/backup-rehearsal";
 import { DISK_USAGE_VARIABLE } from "../../../contracts/disk-usage";
 import { DECLARED_JOB_PREFIX, JOBS, listJobRecords } from "../../../contracts/services";
 import { getBackupNode, type Environment } from "../../../environments/schema";
+import { splitBackupWarnings } from "../../../runtime/shared/backup-warnings";
 import { parsePastTime } from "../../../runtime/shared/clock-skew";
 import {
   assessDiskTrends,
@@ -63,12 +64,12 @@ export async function readStorageStatus(
       pages: ["backup:failed"],
     });
   // Drop the warning that the backup ran on the data node: it only repeats that the backup node is down.
-  const warning = runs.warning?.replace(/^the run was on the data node[^;]*(; )?/, "");
-  if (warning)
+  const { others } = splitBackupWarnings(runs);
+  if (others.length > 0)
     failures.push({
       job: JOBS.backup,
-      problem: `the backup is incomplete: ${warning}`,
-      pages: warning.split("; ").map((part) => `backup:incomplete:${fingerprintFailureCause(part)}`),
+      problem: `the backup is incomplete: ${others.join("; ")}`,
+      pages: others.map((part) => `backup:incomplete:${fingerprintFailureCause(part)}`),
     });
   return {
     failedRuns: failures.map(({ job, problem, pages }) => ({
