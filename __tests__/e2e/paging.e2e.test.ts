@@ -25,6 +25,7 @@ import { check, log, secondsSince, step } from "./support/sequence";
 
 const PROMETHEUS = "http://127.0.0.1:29090";
 const BOOKS = "positions:books";
+const ORDERS = "measured:OrdersFailed";
 const LONG = { symbol: "XAUT-USDT", side: "long", size: 0.01 } as const;
 
 const readStatus = async (): Promise<PlatformStatus> =>
@@ -74,20 +75,26 @@ describeUnless(dataTestsMissing(), "paging", () => {
     async () => {
       const since = new Date();
       const [{ NodeName: node }] = await running(JOBS.guardian);
-      const awaitUndelivered = (count: number) =>
-        eventually(150, async () => expect((await readStatus()).undeliveredAlerts?.count).toBe(count));
+      const awaitUndelivered = (isOpen: boolean) =>
+        eventually(150, async () => {
+          const { pages, undeliveredAlerts } = await readStatus();
+          expect(["value" in pages && pages.value.some(({ id }) => id === ORDERS), undeliveredAlerts?.count]).toEqual([
+            isOpen,
+            1,
+          ]);
+        });
       await setDestinationStatus(503);
       try {
         await requestApp("INSERT INTO trade_executions (id, status) VALUES ('paging', 'failed')");
-        await awaitUndelivered(1);
+        await awaitUndelivered(true);
         // The fault ends, so the next guardian can know of it only from the stored alerts.
         await requestApp("DELETE FROM trade_executions WHERE id = 'paging'");
-        await awaitUndelivered(2);
+        await awaitUndelivered(false);
         await gvfx(`lab break kill ${node}`);
         await setDestinationStatus(202);
-        const page = await expectChange(since, 600, "new", "measured:OrdersFailed");
-        expect(page).toMatchObject({ kind: "measured", severity: "critical" });
-        await expectChange(since, 600, "resolved", "measured:OrdersFailed");
+        const ended = await expectChange(since, 600, "resolved", ORDERS);
+        expect(ended).toMatchObject({ kind: "summary", severity: "warning" });
+        expect(ended.summary).toContain("Failed orders");
         await expectChange(since, 600, "new", "outage");
       } finally {
         await setDestinationStatus(202);

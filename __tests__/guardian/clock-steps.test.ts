@@ -93,6 +93,17 @@ describe.each(STEPS)("when the wall clock steps %s", (_, step) => {
     expect(check(last)).toBe(false);
   });
 
+  test("the worker's runs are dated by its own clock", () => {
+    const freshness = new MarketDataFreshness(runtime);
+    const read = (): number => {
+      freshness.check([{ source_type: "bingx_ticker", last_seen_at: iso(time), freshness_threshold_seconds: 60 }]);
+      return freshness.readWorkerClock();
+    };
+    expect(read()).toBe(time);
+    [stepMs, time] = [step, time + 4_000];
+    expect(Math.abs(read() - time)).toBeLessThanOrEqual(4_000);
+  });
+
   test("the backup stream pages only once it stops reporting", async () => {
     let report = {};
     const settings = { job: "stream", variable: "stream", maxLagMs: 2 * MINUTE, namespace: "", backupVariable: "" };

@@ -6,7 +6,7 @@ import type { PrometheusSettings } from "./prometheus-alerts";
 import type { BackupMonitorSettings } from "./backup-monitor";
 import type { StreamMonitorSettings } from "./backup-stream-monitor";
 import type { FailedDeploymentSettings } from "./failed-deployments";
-import type { NodeBootInfo } from "./monitoring-gaps";
+import type { NodeBootInfo } from "./state-format";
 import type { NomadConnection } from "../shared/nomad";
 import type { RebalanceSettings } from "./rebalancer";
 import type { SamplerSettings } from "./sampler";

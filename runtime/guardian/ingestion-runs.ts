@@ -1,6 +1,7 @@
 /**
  * Assesses the worker from ingestion runs, the retry queue and data source status, as the app's API returns them.
  */
+import { isInFuture } from "../shared/clock-skew";
 import { MANUAL_UNLOCK_RUN_ERROR_SUMMARY } from "../shared/ingest-locks";
 import type { Clocks } from "./clock-and-logger";
 import { RenewalAge } from "./timestamp-ages";
@@ -117,6 +118,8 @@ interface SourceStatus {
 
 export class MarketDataFreshness {
   private readonly ages = new Map<string, RenewalAge>();
+  /** The worker's clock minus the steady clock. NaN until market data has been fresh. */
+  private workerOffsetMs = NaN;
 
   constructor(private readonly clocks: Clocks) {}
 
@@ -132,7 +135,18 @@ export class MarketDataFreshness {
         )
       : [];
     const limitMs = 1000 * Math.min(...live.map((row) => row.freshness_threshold_seconds));
-    return live.map((row) => this.measureAge(row)).some((ageMs) => ageMs <= limitMs);
+    const fresh = live
+      .map((row) => ({ at: Date.parse(row.last_seen_at ?? ""), ageMs: this.measureAge(row) }))
+      .filter(({ ageMs }) => ageMs <= limitMs);
+    const workerNow = Math.max(...fresh.map(({ at, ageMs }) => at + ageMs));
+    if (fresh.length > 0) this.workerOffsetMs = workerNow - this.clocks.steadyNow();
+    return fresh.length > 0;
+  }
+
+  /** Returns the time for comparisons with the worker's timestamps: its own, if arriving data shows a skew. */
+  readWorkerClock(): number {
+    const [now, workerNow] = [this.clocks.now(), this.clocks.steadyNow() + this.workerOffsetMs];
+    return isInFuture(now, workerNow) || isInFuture(workerNow, now) ? workerNow : now;
   }
 
   private measureAge({ pair, source_type, last_seen_at }: SourceStatus): number {

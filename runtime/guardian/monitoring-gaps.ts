@@ -10,7 +10,7 @@ import { formatDuration } from "../shared/format";
 import type { ClockAndLogger } from "./clock-and-logger";
 import { OUTAGE_PAGE_ID } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
-import { parseStoredCheckpoint } from "./state-format";
+import { parseStoredCheckpoint, type GuardianCheckpoint, type NodeBootInfo } from "./state-format";
 
 /**
  * Interval between the guardian's stored liveness checkpoints. Each costs a Raft write, and the start of a monitoring
@@ -26,24 +26,6 @@ const MAX_FAILOVER_GAP_MS = 180_000;
  * health checks.
  */
 const FAILOVER_PAGE_WAIT_MS = 40_000;
-
-/**
- * Boot information of the node that the guardian runs on. Unlike the system clock, the node's uptime is never adjusted.
- */
-export interface NodeBootInfo {
-  node: string;
-  /** Changes with each boot. Undefined if the kernel does not provide it. */
-  bootId?: string;
-  uptimeMs: number;
-}
-
-export interface GuardianCheckpoint extends NodeBootInfo {
-  at: number;
-  /** When the planned downtime ends, if one was in effect at this checkpoint. */
-  downtimeUntil?: number;
-  /** Whether the guardian had received its stop signal. */
-  stopped?: boolean;
-}
 
 export interface MonitoringGapDependencies {
   readNode(): NodeBootInfo;

@@ -13,7 +13,7 @@ import {
 } from "./findings";
 import type { OutageFinding } from "./findings";
 import type { CutoverLedgerWriter } from "./ledger";
-import type { NodeBootInfo } from "./monitoring-gaps";
+import type { NodeBootInfo } from "./state-format";
 import type { HealthCheckResults, HealthObserver } from "./observer";
 import {
   OUTAGE_PAGE_ID,

@@ -133,7 +133,7 @@ export class RollbackTriggerSampler {
       this.readRuns(Math.max(windowsMs.duplicates, windowsMs.failures)),
       this.readRetries(),
     ]);
-    const [now, at] = [this.clocks.now(), this.clocks.steadyNow()];
+    const [now, at] = [this.freshness.readWorkerClock(), this.clocks.steadyNow()];
     const proven =
       fresh || ("rows" in runs && runs.rows.some((run) => Date.parse(run.started_at) > now - windowsMs.duplicates));
     const runsMissing: string | undefined =
@@ -180,7 +180,7 @@ export class RollbackTriggerSampler {
    * window.
    */
   private async readRuns(windowMs: number): Promise<{ rows: IngestionRun[] } | { missing: string }> {
-    const from = this.clocks.now() - windowMs - this.settings.runTimeoutMs;
+    const from = this.freshness.readWorkerClock() - windowMs - this.settings.runTimeoutMs;
     const rows: IngestionRun[] = [];
     for (let page = 1; page <= MAX_PAGES; page += 1) {
       const answer = await this.read<{ data?: IngestionRun[] }>(

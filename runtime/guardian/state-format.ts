@@ -3,11 +3,28 @@ import type { Position } from "../../contracts/positions";
 import type { Alert } from "../shared/alert-formats";
 import { tryParseJson } from "../shared/http";
 import { arrayOf, matchesShape, optional, recordOf, tupleOf, type Shape } from "../shared/shape";
-import type { GuardianCheckpoint } from "./monitoring-gaps";
 import type { OldFormatPagingState } from "./paging/earlier-pages";
 import type { StoredIncidents } from "./paging/pagerduty-incidents";
 import { RANK_SHAPE } from "./paging/silences";
 import type { StoredPageStore } from "./paging/store";
+
+/**
+ * Boot information of the node that the guardian runs on. Unlike the system clock, the node's uptime is never adjusted.
+ */
+export interface NodeBootInfo {
+  node: string;
+  /** Changes with each boot. Undefined if the kernel does not provide it. */
+  bootId?: string;
+  uptimeMs: number;
+}
+
+export interface GuardianCheckpoint extends NodeBootInfo {
+  at: number;
+  /** When the planned downtime ends, if one was in effect at this checkpoint. */
+  downtimeUntil?: number;
+  /** Whether the guardian had received its stop signal. */
+  stopped?: boolean;
+}
 
 export interface LastKnownExchangePositions {
   at: number;

@@ -21,9 +21,9 @@ const claimSchema = z.object({
   beat: z.number().nullable(),
   /**
    * Planned downtime. While the lock's heartbeat continues, the watchdog job (the guardian) neither alerts nor restarts
-   * jobs before the ISO time `until`.
+   * jobs before the ISO time `until`, and for at most `limitMs`, in case this clock is ahead of the nodes.
    */
-  downtime: z.object({ step: z.string(), until: z.string() }).optional(),
+  downtime: z.object({ step: z.string(), until: z.string(), limitMs: z.number().optional() }).optional(),
   /**
    * Stacks that may be deployed while this restore is interrupted. Set only if the restore left the data volumes
    * consistent.

@@ -111,7 +111,8 @@ export function startClaimHeartbeat(
       await updateClaims(store, patchOwn({ beat: null, downtime: undefined, ...options })).catch(() => undefined);
     },
     beginDowntime: (step, atMost) => {
-      downtime = { step, until: new Date(clock.now().getTime() + atMost.milliseconds).toISOString() };
+      const limitMs = atMost.milliseconds;
+      downtime = { step, until: new Date(clock.now().getTime() + limitMs).toISOString(), limitMs };
       return renew();
     },
     endDowntime: async () => {

@@ -69,9 +69,9 @@ export class Outbox {
     this.pacer = new DeliveryPacer(runtime.steadyNow, { hasQuota: !this.incidents });
   }
 
-  /** Why the last delivery failed; undefined after a success. */
+  /** Why the last delivery failed; undefined after a success, or once nothing waits. */
   get failure(): string | undefined {
-    return this.lastFailure ?? this.incidents?.failure;
+    return (this.queue.size > 0 ? this.lastFailure : undefined) ?? this.incidents?.failure;
   }
 
   add(alert: Alert): void {

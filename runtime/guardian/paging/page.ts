@@ -102,8 +102,11 @@ export class Page {
     this.drop(this.conditions.filter(({ isCurrent }) => !isCurrent).slice(0, -MAX_CONDITIONS));
   }
 
-  /** Fires a pending alert condition, or escalates a firing one. Marks it as unsent if that deserves a message. */
-  confirm(tracked: TrackedAlertCondition, now: number): void {
+  /**
+   * Fires a pending alert condition, or escalates a firing one. Marks it as unsent if that deserves a message.
+   * @param related IDs of the conditions that fire with it
+   */
+  confirm(tracked: TrackedAlertCondition, now: number, related: readonly string[]): void {
     const { id, report, rank, pendingSince, escalation } = tracked;
     if (!report || pendingSince === undefined) return;
     if (!this.conditions.some((it) => it.rank) && this.record.revision === 0)
@@ -117,7 +120,7 @@ export class Page {
     Object.assign(tracked, { rank: { severity, level }, pendingSince: undefined });
     if (isRoutine) return;
     tracked.isSent = false;
-    if (!rank || hasRecurred) this.recurrences.begin(id, now);
+    if (!rank || hasRecurred) this.recurrences.begin(id, now, related);
     else tracked.escalation = { count: (escalation?.count ?? 0) + 1, level };
   }
 

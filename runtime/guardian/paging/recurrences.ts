@@ -46,10 +46,19 @@ export class Recurrences {
     return (it.isLastingSent = true);
   }
 
-  begin(id: string, now: number): void {
+  /**
+   * @param related IDs of the current conditions that share this one's cause. If one is new since this one recovered, as
+   * a lost node is, it explains the return, which then is no sign of flapping.
+   */
+  begin(id: string, now: number, related: readonly string[] = []): void {
     this.end(id, now);
     const last = this.isStable(id, now) ? undefined : this.all.get(id);
-    this.all.set(id, { count: (last?.count ?? 0) + 1, longestMs: last?.longestMs ?? 0, beganAt: now });
+    const isExplained = related.some((other) => {
+      const it = this.all.get(other);
+      return !it || (it.count === 1 && it.beganAt > (last?.endedAt ?? now));
+    });
+    const count = last ? last.count + Number(!isExplained) : 1;
+    this.all.set(id, { count, longestMs: last?.longestMs ?? 0, beganAt: now });
   }
 
   /** Records that a condition holds. After an absence that was too short to resolve it, only a flapping one counts. */

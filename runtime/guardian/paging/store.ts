@@ -227,7 +227,13 @@ export class PageStore {
 
   private confirm(page: Page, condition: TrackedAlertCondition, now: number): void {
     const wasCovered = this.isCovered(condition);
-    page.confirm(condition, now);
+    const hasReturned = page.options.hasCommonCause && !condition.rank && this.recurrences.find(condition.id);
+    const related = hasReturned ? page.conditions.filter((it) => it.isCurrent && !this.isHidden(it, now)) : [];
+    page.confirm(
+      condition,
+      now,
+      related.flatMap(({ id }) => (id === condition.id ? [] : [id])),
+    );
     // Outgrowing a silence notifies, however small the step.
     if (wasCovered && !this.isCovered(condition)) condition.isSent = false;
   }
