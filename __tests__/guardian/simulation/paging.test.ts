@@ -11,7 +11,7 @@ beforeEach(async () => {
   await sim.advance(2 * MINUTE);
 });
 
-const listOpen = async () => (await sim.readPages()).pages.map(({ id }) => id);
+const listOpen = () => sim.listOpen();
 const lastSummary = () => sim.received.at(-1)?.summary;
 
 describe("an alert that is already open", () => {
@@ -210,7 +210,7 @@ describe("an alert silence", () => {
 
 describe("delivery", () => {
   test.each(["kill", "terminate"] as const)(
-    "an undelivered page is still sent after its fault has ended and the guardian was replaced (%s)",
+    "an undelivered page is still reported after its fault has ended and the guardian was replaced (%s)",
     async (end) => {
       sim.destination = () => ({ status: 503 });
       await sim.fail("orders", 10 * MINUTE);
@@ -220,7 +220,10 @@ describe("delivery", () => {
       sim.destination = undefined;
       await sim.start("server-1");
       await sim.advance(MINUTE);
-      expect(sim.listChanges()).toEqual(["new measured:OrdersFailed", "resolved measured:OrdersFailed"]);
+      expect(sim.received).toMatchObject([
+        { kind: "summary", change: "resolved", severity: "warning", pages: [{ id: "measured:OrdersFailed" }] },
+      ]);
+      expect(lastSummary()).toContain("Failed orders");
     },
   );
 
@@ -264,18 +267,19 @@ describe("delivery", () => {
     expect(sim.listChanges()).toEqual(["new outage", "new storage:backup:filling"]);
   });
 
-  test("when undelivered alerts pile up, the stored queue stays within Nomad's variable size limit, and keeps the newest critical alerts", async () => {
+  test("when undelivered alerts pile up, the stored queue stays within Nomad's variable size limit, and loses no page", async () => {
     sim.destination = () => undefined;
-    for (let n = 0; n < 150; n++) {
-      sim.platform.cause = `${[...String(n)].map((digit) => "ghijklmnop"[Number(digit)]).join("")} ${"x".repeat(400)}`;
+    sim.fullDisks = 200;
+    for (const letter of "ghijklmnop") {
+      sim.platform.cause = `${letter} ${"x".repeat(400)}`;
       await sim.fail("backup-run", 20 * SECOND);
     }
-    await sim.advance(MINUTE);
     sim.destination = undefined;
     await sim.start();
     await sim.advance(MINUTE);
-    expect(sim.received.length).toBeGreaterThan(20);
-    expect(lastSummary()).toContain(sim.platform.cause);
+    const critical = sim.received.filter(({ severity }) => severity === "critical");
+    const paged = critical.flatMap(({ pages = [] }) => pages.map(({ id }) => id));
+    expect([paged.length, paged.sort()]).toEqual([201, (await listOpen()).sort()]);
   });
 
   test.each(["OK (not found)", "OK (rate limited)"])(

@@ -7,7 +7,7 @@ import { POSITIONS_PATH } from "../../../../contracts/positions";
 import { GatewayRolloutDouble } from "../../support/gateway-rollout";
 import { ConsulKvDouble } from "../../../consul/support/kv-double";
 import { KEYS, type Answer, type Items } from "../../support/doubles";
-import type { SimulatedRequest } from "./process";
+import type { SimulatedClock, SimulatedRequest } from "./process";
 
 /** Nomad's limit for the keys and values of one variable. */
 const MAX_VARIABLE_BYTES = 65_536;
@@ -29,7 +29,7 @@ export class PlatformDouble {
   private dataAt: number;
 
   constructor(
-    private readonly clock: { now: number },
+    private readonly clock: SimulatedClock,
     private readonly nodes: readonly { name: string; tailnetAddress: string }[],
   ) {
     this.dataAt = clock.now;
@@ -44,7 +44,8 @@ export class PlatformDouble {
     const target = `/${rest.join("/")}`;
     const [path] = target.split("?");
     if (host === "consul" && this.has("revoked-token")) return { status: 403 };
-    if (host === "nomad" && this.has("removed-socket")) return new Error("ENOENT: connect ENOENT /secrets/api.sock");
+    if (host === "nomad" && this.has("removed-socket"))
+      return Object.assign(new Error("connect ENOENT /secrets/api.sock"), { code: "ENOENT" });
     if (host === "consul") return this.has("consul") ? undefined : this.answerConsul(method, target, body);
     if (host === "nomad") return this.has("nomad") ? { status: 500 } : this.answerNomad(method, target, body);
     if (host.endsWith(":1")) return this.has("api") ? undefined : this.answerReplica(path);
@@ -152,8 +153,10 @@ export class PlatformDouble {
     return ok({});
   }
 
+  /** The backup shares the guardian's node, and so its wall clock. */
   private readBackupReport(path: string): Items | undefined {
-    const [now, longAgo] = [iso(this.clock.now), iso(this.clock.now - 86_400_000)];
+    const at = this.clock.now + this.clock.skewMs;
+    const [now, longAgo] = [iso(at), iso(at - 86_400_000)];
     if (path === BACKUP_STATUS_VARIABLE) {
       const recoveryPoint = this.has("late-backup") ? longAgo : now;
       const failure = this.has("backup-run") && { lastSuccess: longAgo, lastFailure: now, failure: this.cause };

@@ -6,10 +6,24 @@ export interface SimulatedRequest {
   readonly method: string;
   readonly url: string;
   readonly body: string;
+  /** By lower-case name. */
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+export interface SimulatedAnswer extends Answer {
+  /** Time between the request's arrival and the answer. @default 0 */
+  readonly delayMs?: number;
 }
 
 /** Answers a request. Undefined refuses the connection. */
-export type Network = (request: SimulatedRequest) => Answer | Error | undefined;
+export type Network = (request: SimulatedRequest) => SimulatedAnswer | Error | undefined;
+
+export interface SimulatedClock {
+  /** The true time. Timers, `performance.now` and the uptime follow it. */
+  now: number;
+  /** How far the guardian's wall clock is ahead of the true time. A change is a clock step. */
+  skewMs: number;
+}
 
 interface Timer {
   at: number;
@@ -31,7 +45,7 @@ export class GuardianProcess {
   constructor(
     bundle: string,
     settings: object,
-    private readonly clock: { now: number },
+    private readonly clock: SimulatedClock,
     private readonly network: Network,
     node: { name: string; bootedAt: number },
   ) {
@@ -66,8 +80,12 @@ export class GuardianProcess {
     };
     const cancel = (timer: Timer) => this.timers.delete(timer);
     class SimulatedDate extends Date {
-      static override now = () => clock.now;
+      static override now = () => clock.now + clock.skewMs;
+      constructor(...parts: unknown[]) {
+        super(...((parts.length > 0 ? parts : [SimulatedDate.now()]) as [number]));
+      }
     }
+    const startedAt = clock.now;
     if (!compiled.has(bundle))
       compiled.set(bundle, Function(GLOBALS, transformSync(bundle, { format: "cjs" }).code) as never);
     compiled.get(bundle)!(
@@ -75,7 +93,7 @@ export class GuardianProcess {
       process,
       { log: (line: string) => this.log.push(JSON.parse(line).message) },
       SimulatedDate,
-      { now: () => clock.now },
+      { now: () => clock.now - startedAt },
       schedule(false),
       schedule(true),
       cancel,
@@ -128,20 +146,32 @@ export class GuardianProcess {
     });
   }
 
-  private request(url: string, { method }: { method: string }, onResponse: (response: object) => void) {
+  private request(
+    url: string,
+    options: Pick<SimulatedRequest, "method" | "headers">,
+    onResponse: (response: object) => void,
+  ) {
     const on: Record<string, (value?: unknown) => void> = {};
     const subscribe = (name: string, handler: () => void) => void (on[name] = handler);
-    const end = (body = "") => {
-      if (this.hasExited) return;
-      const answer = this.network({ method, url, body });
-      if (!answer || answer instanceof Error) return on.error(answer ?? new Error("ECONNREFUSED"));
-      // Status 0 stands for a server that never answers.
-      if (answer.status === 0) return;
+    const headers = Object.fromEntries(
+      Object.entries(options.headers ?? {}).map(([name, value]) => [name.toLowerCase(), value]),
+    );
+    const respond = (answer: Answer) => {
       onResponse({ statusCode: answer.status, headers: answer.headers ?? {}, on: subscribe });
       on.data(Buffer.from(typeof answer.body === "string" ? answer.body : (JSON.stringify(answer.body) ?? "")));
       on.end();
     };
-    return { on: subscribe, end, destroy() {} };
+    let pending: Timer | undefined;
+    const end = (body = "") => {
+      if (this.hasExited) return;
+      const answer = this.network({ method: options.method, url, body, headers });
+      if (!answer || answer instanceof Error) return on.error(answer ?? new Error("ECONNREFUSED"));
+      // Status 0 stands for a server that never answers.
+      if (answer.status === 0) return;
+      if (!answer.delayMs) return respond(answer);
+      this.timers.add((pending = { at: this.clock.now + answer.delayMs, action: () => respond(answer) }));
+    };
+    return { on: subscribe, end, destroy: () => pending && this.timers.delete(pending) };
   }
 
   private connect(port: number, host: string) {

@@ -7,8 +7,9 @@ import { SILENCES_VARIABLE, type OpenPagesResponse, type Silence } from "../../.
 import type { Alert } from "../../../../runtime/shared/alert-formats";
 import { environment, pinned } from "../../../jobs/support/example-environment";
 import type { Answer } from "../../support/doubles";
+import { PagerDutyDouble } from "./pagerduty";
 import { PlatformDouble } from "./platform";
-import { GuardianProcess, type SimulatedRequest } from "./process";
+import { GuardianProcess, type SimulatedAnswer, type SimulatedClock, type SimulatedRequest } from "./process";
 
 export const [SECOND, MINUTE, HOUR] = [1_000, 60_000, 3_600_000];
 export const START = Date.UTC(2027, 0, 4);
@@ -36,29 +37,46 @@ const MEASURED: Readonly<Record<string, Record<string, string>>> = {
 
 export type Received = Alert & Record<string, unknown> & { receivedAt: number };
 
+/** Answers a request for an alert, which counts as received if the status is 200. Undefined refuses the connection. */
+export type Destination = (request: SimulatedRequest, now: number) => SimulatedAnswer | undefined;
+
 export class Simulation {
-  readonly clock = { now: START };
+  readonly clock: SimulatedClock = { now: START, skewMs: 0 };
   readonly platform = new PlatformDouble(this.clock, environment.nodes);
   readonly faults = this.platform.faults;
   /** The values of Prometheus' alerts, by fault. */
   readonly values: Record<string, number> = { orders: 1, disk: 86, errors: 0.1, certificate: 20 * 86_400 };
+  /** The number of further disks that are full. Each is a page of its own. */
+  fullDisks = 0;
+  /** The alerts that the destination has received as JSON. */
   readonly received: Received[] = [];
+  readonly pagerDuty = new PagerDutyDouble(this.clock);
+  /** Every request to the destination and the dead man's switch. */
+  readonly requests: SimulatedRequest[] = [];
   /** When each request reached the alert destination. */
   readonly attempts: number[] = [];
   readonly heartbeats: number[] = [];
-  /** Replaces the destination's acceptance. It may return undefined to refuse the connection. */
-  destination: (() => Answer | undefined) | undefined;
+  /** Replaces the destination's acceptance. */
+  destination: Destination | undefined;
   heartbeatReply = "OK";
   isPrometheusUp = true;
   /** The state of the alerts of Prometheus' double. A new Prometheus starts with "pending". */
   alertState = "firing";
   guardian!: GuardianProcess;
+  /** The program that the next guardian runs. */
   bundle = readRuntimeProgramFiles("guardian")["guardian.mjs"];
   settings: GuardianConfig = {
     ...SETTINGS,
     alerts: { ...SETTINGS.alerts, destination: DESTINATION, deadManUrl: `${DESTINATION}alive` },
   };
   private silences: Silence[] = [];
+
+  /** Makes PagerDuty's double the destination of the next guardian. */
+  usePagerDuty(): this {
+    const destination = `${DESTINATION}v2/enqueue?routing_key=${"a".repeat(32)}`;
+    this.settings.alerts = { ...this.settings.alerts, destination, format: "pagerduty" };
+    return this;
+  }
 
   /** Starts a guardian, which replaces any earlier one without a stop signal. */
   async start(name = "server-2", bootedAt = START - 24 * HOUR): Promise<this> {
@@ -84,16 +102,37 @@ export class Simulation {
     await this.advance(ms);
   }
 
+  /** Turns a fault on and off, and leaves it off. */
+  async flap(fault: string, cycles: number, onMs = MINUTE, offMs = onMs): Promise<void> {
+    for (let cycle = 0; cycle < cycles; cycle++) {
+      await this.fail(fault, onMs);
+      await this.recover(fault, offMs);
+    }
+  }
+
+  /** Turns faults off, and lets time pass. */
+  async recover(faults: string, ms: number): Promise<void> {
+    for (const fault of faults.split(" ")) this.faults.delete(fault);
+    await this.advance(ms);
+  }
+
+  async listOpen(): Promise<string[]> {
+    return (await this.readPages()).pages.map(({ id }) => id);
+  }
+
   async readPages(): Promise<OpenPagesResponse> {
     return JSON.parse((await this.guardian.call("GET", "/pages")).text);
   }
 
-  /** Writes what `gvfx alerts silence` does. */
-  async silence(id: string, ms: number): Promise<void> {
+  /**
+   * Writes what `gvfx alerts silence` does.
+   * @param skewMs How far the operator's clock is ahead.
+   */
+  async silence(id: string, durationMs: number, skewMs = 0): Promise<void> {
     const page = (await this.readPages()).pages.find((it) => it.id === id);
     const conditions = page?.conditions ?? { [id]: { severity: "critical", level: 0 } };
-    const until = new Date(this.clock.now + ms).toISOString();
-    this.silences = [...this.silences.filter((it) => it.id !== id), { id, until, conditions }];
+    const until = new Date(this.clock.now + skewMs + durationMs).toISOString();
+    this.silences = [...this.silences.filter((it) => it.id !== id), { id, until, durationMs, conditions }];
     this.platform.variables.set(SILENCES_VARIABLE, { silences: JSON.stringify(this.silences) });
   }
 
@@ -104,21 +143,29 @@ export class Simulation {
     );
   }
 
-  private answerAsDestination({ url, body }: SimulatedRequest): Answer | undefined {
+  private answerAsDestination(request: SimulatedRequest): SimulatedAnswer | undefined {
     const { now } = this.clock;
-    if (url.endsWith("alive")) return (this.heartbeats.push(now), { status: 200, body: this.heartbeatReply });
+    this.requests.push(request);
+    if (request.url.endsWith("alive")) return (this.heartbeats.push(now), { status: 200, body: this.heartbeatReply });
     this.attempts.push(now);
-    const answer = this.destination ? this.destination() : { status: 200 };
-    if (answer?.status === 200) this.received.push({ ...JSON.parse(body), receivedAt: now });
+    const answer = this.destination ? this.destination(request, now) : { status: 200 };
+    if (answer?.status !== 200) return answer;
+    if (this.settings.alerts.format === "pagerduty") return { ...answer, ...this.pagerDuty.answer(request) };
+    this.received.push({ ...JSON.parse(request.body), receivedAt: now });
     return answer;
   }
 
   /** A double of Prometheus' /api/v1/rules. */
   private answerAsPrometheus(): Answer | undefined {
     if (!this.isPrometheusUp) return undefined;
+    const disks = Array.from(
+      { length: this.fullDisks },
+      (_, n) => ["disk", { ...MEASURED.disk, disk: `/dev/vd${n}` }] as [string, Record<string, string>],
+    );
+    const raised = [...Object.entries(MEASURED).filter(([fault]) => this.faults.has(fault)), ...disks];
     const listAlerts = (rule: Rule) =>
-      Object.entries(MEASURED)
-        .filter(([fault, { alertname }]) => alertname === rule.alert && this.faults.has(fault))
+      raised
+        .filter(([, { alertname }]) => alertname === rule.alert)
         .map(([fault, labels]) => {
           const expand = (text: string) =>
             text
