@@ -379,7 +379,7 @@ describeUnless(labMissing(), "existing machines", () => {
   cutover("the cutover", () => follow("cutover run"), "done", "nomad");
 
   check("after the cutover, legacy's start script starts no worker", 3, async () => {
-    await expectLegacyWorkerRefused();
+    await (await workers()).expectRefused(expectLegacyWorkerRefused);
     await expectOneWorker("nomad");
   });
 

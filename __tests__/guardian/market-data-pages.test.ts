@@ -13,7 +13,7 @@ describe("market data", () => {
   let pages: PageStore;
   let alerts: string[];
   const see = (report: MarketDataReport | undefined, owner = "nomad") =>
-    updateMarketDataAlerts(pages, { owner, report, now: 1 });
+    updateMarketDataAlerts(pages, { owner, report, now: 1, uptimeMs: 1 });
   beforeEach(() => void (pages = recordPageLines(() => 1, (alerts = []))));
 
   test("a mismatch with the exchange's data alerts once, even across a worker restart, until a current comparison finds none", () => {

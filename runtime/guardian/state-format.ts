@@ -138,6 +138,8 @@ const PAGING_LISTS: Readonly<Record<string, Shape>> = {
     ...MESSAGE,
     source: "string",
     environment: "string",
+    namespace: optional("string"),
+    mode: optional("string"),
     at: "string",
     change: optional(/^(new|worse|update|reminder|resolved)$/),
     pages: optional(arrayOf({ id: "string", revision: "number" })),

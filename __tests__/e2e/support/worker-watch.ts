@@ -4,6 +4,7 @@
  */
 import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
+import { setTimeout as pause } from "node:timers/promises";
 import { containerName } from "../../../constructs/lab/names";
 import { findOverlaps } from "../../../scripts/drill/analysis-intervals";
 import { run } from "../../../scripts/systems/run";
@@ -85,6 +86,20 @@ export class WorkerWatch {
     expect(findOverlaps(this.list())).toEqual([]);
     expect(listRunning().map(sideOf)).toEqual([side]);
     return listRunning()[0];
+  }
+
+  /**
+   * Runs `attempt`, which starts legacy's worker and asserts that the guard refuses it. A refused process has the
+   * worker's command line, but exits before it loads the app. Asserts that each has ended, and forgets it.
+   */
+  async expectRefused(attempt: () => Promise<void>): Promise<void> {
+    const earlier = new Set(this.seen.keys());
+    await attempt();
+    const listStarted = () => [...this.seen].filter(([key, it]) => !earlier.has(key) && sideOf(it) === "legacy");
+    // The sampler may report a process a moment after it has ended.
+    await pause(2_000);
+    expect(listStarted().filter(([, { to }]) => to === Infinity)).toEqual([]);
+    for (const [key] of listStarted()) this.seen.delete(key);
   }
 
   stop(): void {

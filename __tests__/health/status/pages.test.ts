@@ -67,7 +67,9 @@ test("a page for one node is not hidden by a node whose name begins the same", (
 test("the market data pages are listed until status has found each of their conditions", () => {
   const all = marketData(["BTC-USDT 1h", "BTC-USDT funding"], ["A-USDT", "B-USDT"], ["f in a.ts", "g in b.ts"]);
   const some = marketData(["BTC-USDT 4h"], ["A-USDT"], ["f in a.ts"]);
-  const pages = collectPages((store) => updateMarketDataAlerts(store, { owner: "nomad", report: all, now: +NOW }));
+  const pages = collectPages((store) =>
+    updateMarketDataAlerts(store, { owner: "nomad", report: all, now: +NOW, uptimeMs: +NOW }),
+  );
   expect([all, some].map((value) => countListed(pages, { marketData: { value } }))).toEqual([0, 3]);
 });
 

@@ -156,7 +156,12 @@ export function connectToLab(
       ];
       const output = await allowInDryRun("read", () => engine.text(["exec", device.container, ...curl], { signal }));
       // curl appends the status, which always has three digits.
-      const response = { status: Number(output.slice(-3)), headers: {}, text: output.slice(0, -3) };
+      const response = {
+        status: Number(output.slice(-3)),
+        headers: {},
+        text: output.slice(0, -3),
+        clockOffset: undefined,
+      };
       return requireJson(response, `the allocation's ${path}`);
     },
   };
