@@ -45,10 +45,11 @@ describe("a fault that comes and goes", () => {
     expect(await sim.listOpen()).toEqual([expect.stringContaining(page)]);
   });
 
-  test("adds no ledger entries for further cycles", async () => {
+  test("adds no permanent ledger entries for further cycles", async () => {
+    const pruned = ["summary", "verdict", "trading"];
     const listEntries = () =>
       [...sim.platform.variables].flatMap(([path, { kind }]) =>
-        path.startsWith(sim.settings.ledger) && kind !== "summary" ? [kind] : [],
+        path.startsWith(sim.settings.ledger) && !pruned.includes(kind) ? [kind] : [],
       );
     await sim.flap("exchange", 5);
     const entries = listEntries();

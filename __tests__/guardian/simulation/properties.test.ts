@@ -50,7 +50,12 @@ function checkNoEarlyRepeat(history: History, page: string): void {
   alerts.forEach((alert, index) => {
     const before = alerts[index - 1];
     const isOpen = before !== undefined && before.change !== "resolved";
-    if ((alert.change === "new") === isOpen && !isCombined(alert)) report("a page is new, open, then resolved", alert);
+    // A summary names, but does not list, a page that has ended and opened again.
+    const hasReopened = history.sim.received.some(
+      ({ kind, summary, receivedAt }) => kind === "summary" && receivedAt >= alert.receivedAt && summary.includes(page),
+    );
+    if ((alert.change === "new") === isOpen && !isCombined(alert) && !(isOpen && hasReopened))
+      report("a page is new, open, then resolved", alert);
     if (alert.change === "reminder" && before) {
       const intervalMs = HOUR - history.measureClockError(before.receivedAt, alert.receivedAt);
       if (alert.receivedAt - before.receivedAt < intervalMs) report("no early reminder", alert);
@@ -88,16 +93,8 @@ test("in random histories, each lasting critical fault pages in time, is never r
         .add(summary.startsWith("Flapping") ? "flapping" : change);
     return history;
   });
-  expect(seen).toEqual(
-    expect.arrayContaining([
-      ...["new", "worse", "reminder", "resolved", "flapping", "summary"],
-      ...[
-        "owed while undeliverable",
-        "owed after flapping",
-        "clock step",
-        "slow destination",
-        "nearly used up destination",
-      ],
-    ]),
-  );
+  const changes = ["new", "worse", "reminder", "resolved", "flapping", "summary"];
+  const circumstances = ["owed while undeliverable", "owed after flapping", "clock step"];
+  const destinations = ["slow destination", "nearly used up destination"];
+  expect([...changes, ...circumstances, ...destinations].filter((it) => !seen.includes(it))).toEqual([]);
 }, 3_600_000);

@@ -47,6 +47,21 @@ const step = fc.record({
 export type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never;
 const steps = fc.array(step, { minLength: 4, maxLength: 24, size: "max" });
 
+/** The first history of every run. It has each circumstance that the tests must cover, whatever the seed. */
+const EXAMPLE: Step[] = [
+  { action: { destination: "slow" }, seconds: 0 },
+  { action: { fail: "kill-switch" }, seconds: 60 },
+  { action: { silence: 0, minutes: 5 }, seconds: 0 },
+  { action: { fail: "long" }, seconds: 240 },
+  { action: { flap: "frontend", seconds: 60, staysOn: true }, seconds: 2_400 },
+  { action: { skewMinutes: -10 }, seconds: 2_400 },
+  { action: { destination: "nearly used up" }, seconds: 0 },
+  { action: { fail: "short" }, seconds: 240 },
+  { action: { fail: "disk" }, seconds: 60 },
+  { action: { fail: "orders" }, seconds: 480 },
+  { action: { recover: 5 }, seconds: 60 },
+];
+
 /** How often a flapping fault comes on. */
 const CYCLES = 8;
 
@@ -299,7 +314,7 @@ export async function checkHistories(runs: number, check: (all: Step[]) => Promi
     for (const name of history.seen) seen.add(name);
   });
   const numRuns = Number(process.env.GVFX_PAGING_RUNS ?? runs);
-  await fc.assert(property, { numRuns, endOnFailure: true, includeErrorInReport: true });
+  await fc.assert(property, { numRuns, examples: [[EXAMPLE]], endOnFailure: true, includeErrorInReport: true });
   return [...seen];
 }
 
