@@ -105,3 +105,9 @@ test("a successor whose clock is a day behind reminds within the interval, and r
   const alerts = sim.received.filter(({ pages }) => pages?.some(({ id }) => id === "outage"));
   expect(alerts.map(({ change }) => change)).toEqual(["new", "reminder", "resolved"]);
 });
+
+test.each([-10, 0, 10])("a silent backup stream pages and stays open with a skew of %i minutes", async (minutes) => {
+  sim.clock.skewMs = minutes * MINUTE;
+  await sim.fail("stream", 5 * MINUTE);
+  expect(listAbout("backup-stream")).toEqual(["new backup-stream"]);
+});

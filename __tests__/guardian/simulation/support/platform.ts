@@ -27,6 +27,7 @@ export class PlatformDouble {
   readonly gateway = new GatewayRolloutDouble();
   stateWrites = 0;
   private dataAt: number;
+  private silentSince: string | undefined;
 
   constructor(
     private readonly clock: SimulatedClock,
@@ -164,7 +165,9 @@ export class PlatformDouble {
     }
     if (path === STREAM_STATUS_VARIABLE) {
       const lag = this.has("lag") && { until: longAgo, late: "the newest recovery point is 86400 s old" };
-      return { reportedAt: this.has("stream") ? longAgo : now, until: now, base: "b", ...lag };
+      // The last report of a silent stream does not change.
+      this.silentSince = this.has("stream") ? (this.silentSince ?? longAgo) : undefined;
+      return { reportedAt: this.silentSince ?? now, until: now, base: "b", ...lag };
     }
     if (path === REHEARSAL_STATUS_VARIABLE) return { localLastSuccess: now, s3LastSuccess: now };
     if (path !== DISK_USAGE_VARIABLE) return undefined;
