@@ -46,7 +46,8 @@ export async function expectPauseReported(): Promise<void> {
   await awaitAlert(pausedAt, WITHIN_S, isAgentPage);
   expect(await readTradingStatus()).toMatch(/was paused by the app .*\nTo resume it: /);
   const { problems } = JSON.parse((await runCli("status --json", { accept: [1] })).output);
-  expect(problems).toContainEqual({ what: expect.stringContaining("paused by the app"), help: expect.any(String) });
+  const reports = problems.filter(({ what }: { what: string }) => what.includes("paused by the app"));
+  expect(reports).toMatchObject([{ help: expect.any(String), pages: [expect.stringMatching(/^agent:/)] }]);
   const pages = (await readAlerts(pausedAt)).filter(isAgentPage);
   log(`  paged after ${pages[0]?.afterSeconds} s: ${pages[0]?.summary}`);
   expect(pages).toMatchObject([{ summary: expect.stringMatching(/stale feeds \(.+ Fix: .+ Resume /) }]);
