@@ -104,13 +104,11 @@ export function findStorageProblems(
           ]
         : [],
     ),
-    ...disks
-      .filter(isDiskFullSoon)
-      .map((trend) => ({
-        what: describeDiskTrend(trend),
-        help: DISK_FULL_FIX_HINT,
-        pages: [`storage:${trend.disk}:filling`],
-      })),
+    ...disks.filter(isDiskFullSoon).map((trend) => ({
+      what: describeDiskTrend(trend),
+      help: DISK_FULL_FIX_HINT,
+      pages: [`storage:${trend.disk}:filling`],
+    })),
   ];
 }
 
