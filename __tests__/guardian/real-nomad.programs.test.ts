@@ -203,7 +203,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
     const repair = new Repair(
       settings,
       guardian,
-      { ...runtime, now: Date.now },
+      { ...runtime, now: Date.now, steadyNow: Date.now },
       recordPageLines(Date.now, alerts),
       async () => false,
     );
