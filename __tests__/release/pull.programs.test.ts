@@ -1,7 +1,7 @@
 /** A release's pull job on a real Nomad, with the deployer's token. A shell script stands in for Docker's pull. */
 import { deployerRules, nomadPolicyText, readerRules } from "../../constructs/access/nomad-rules";
 import { buildReleaseImagePullJob } from "../../constructs/jobs/prepull";
-import { pullImages } from "../../scripts/release/pull";
+import { pullImages } from "../../scripts/deploy/images/pull";
 import { NomadApi } from "../../scripts/systems/nomad/api";
 import { problem } from "../command/support/problem";
 import { NomadAgent, waitFor } from "../jobs/support/nomad-agent";

@@ -27,6 +27,7 @@ import { openRegistry } from "../systems/registry-access";
 import { SshFailure } from "../systems/ssh";
 import { requireNoVaultMountConflicts } from "../systems/vault-ownership";
 import { describeNomadAdoptionPlan, refusePlaintextRpcChoice } from "./adopt/review";
+import { pullAppImages } from "./first-deploy/app-images";
 import {
   needsFirstDeploy,
   runFirstDeploy,
@@ -52,7 +53,7 @@ export interface DeployCommandDependencies
     CommandIo,
     Pick<SecretValueSourceDependencies, "prompt">,
     Partial<Pick<DeployStacksOptions, "synthesize" | "lackedSecrets" | "reviewFoundation">>,
-    Partial<Pick<FirstDeployOptions, "connect" | "openRegistry" | "volumes">> {
+    Partial<Pick<FirstDeployOptions, "connect" | "openRegistry" | "pullImages" | "volumes">> {
   /** Checks the platform's health. The command registry injects it, because deploy/ may not import health/. */
   readonly checkHealth: PlatformHealthCheck;
   /**
@@ -143,6 +144,7 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
             await runFirstDeploy(env, {
               connect: (token) => (token ? connect(env, { ...variables, NOMAD_TOKEN: token }, readFile) : connection),
               openRegistry: (host) => openRegistry(env, connection.credentials(), variables, host),
+              pullImages: pullAppImages,
               ...io,
               volumes,
               stacks: options,

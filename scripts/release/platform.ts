@@ -48,7 +48,7 @@ import { measureErrorRates, watchErrorRate } from "./error-rate";
 import { createConvexFunctionOperations } from "./functions";
 import { ReleaseImageBuilder } from "./images";
 import { listPreReleaseFailingCheckIds } from "./market-data-checks";
-import { pullImages } from "./pull";
+import { pullImages } from "../deploy/images/pull";
 import { checkWorkerStable, WORKER_STABLE_CHECK_ID } from "./worker-checks";
 import type { ReleaseOperations } from "./operations";
 import { runDetectingSuspendOrDisconnect } from "../procedure/observe";

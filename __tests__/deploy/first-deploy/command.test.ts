@@ -27,7 +27,7 @@ const PUSHED = { digest: DIGEST, source: "1a".repeat(20) };
 const BUILT = { ...UNPINNED_IMAGES, backend: PUSHED, frontend: PUSHED, rlService: PUSHED };
 const CA = withRealMachines("-----BEGIN");
 const ALERT_URL = "https://alerts.gold.test/secret-topic";
-const WHOLE = ["foundation", "secrets", "data-plane", "app", "cutover", "health"];
+const WHOLE = ["foundation", "secrets", "pull", "data-plane", "app", "cutover", "health"];
 
 const home = process.cwd();
 let folder: string;
@@ -124,6 +124,7 @@ async function deploy(
     connect: (token) => ({ env, secrets: () => (expect(token).toBe("manager"), store) }) as unknown as Connection,
     openRegistry: () => ({ digest: async () => DIGEST, platforms: async () => new Map([["linux/amd64", DIGEST]]) }),
     volumes: () => node,
+    pullImages: async () => (happen("pull"), []),
     checkHealth: async () => (happen("health"), "healthy"),
     ...io,
   });

@@ -24,6 +24,7 @@ import type { StackId } from "../../systems/terraform/terraform";
 import { isFirstDeploy, DISABLE_VOLUME_INIT_INSTRUCTION } from "../next-steps";
 import { describeMissingSecrets } from "../secrets";
 import { deployOneStack, type DeployStacksOptions } from "../stacks";
+import type { pullAppImages } from "./app-images";
 import { pinMissingImages, type RegistryClientFactory } from "./pin-images";
 import { firstDeployMarkerPath } from "./progress";
 import { untaintProtectedJobs } from "./protected-jobs";
@@ -44,6 +45,7 @@ export interface FirstDeployOptions {
   readonly secrets: OperatorSuppliedSecrets;
   readonly openRegistry: RegistryClientFactory;
   readonly volumes: (connection: Connection) => VolumeInitializationClients;
+  readonly pullImages: typeof pullAppImages;
   readonly checkHealth: PlatformHealthCheck;
 }
 
@@ -197,6 +199,10 @@ function createSteps(env: Environment, options: FirstDeployOptions): RunnablePro
             `the app starts without ${unset.join(", ")}. To set one: ${gvfxInvocation(env.name)} secrets put FIELD`,
           );
       },
+    },
+    {
+      title: "app images",
+      run: async (context) => (await options.pullImages(connection, context)).join("\n") || "both app nodes have them",
     },
     {
       title: "first-boot volumes",

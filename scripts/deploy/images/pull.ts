@@ -1,11 +1,10 @@
 /** Pulls images onto the app nodes with a temporary Nomad job, so that no deployment waits for a registry. */
-import type { ApiJob } from "../../constructs/nomad/api";
-import { ProblemError } from "../../contracts/problem";
-import { Duration } from "../../contracts/units";
-import { pollUntil, type PollOptions } from "../command/poll";
-import type { NomadApi } from "../systems/nomad/api";
-import { formatTaskEvent, type AllocationListEntry } from "../systems/nomad/schemas";
-import type { StepProgressCallback } from "./operations";
+import type { ApiJob } from "../../../constructs/nomad/api";
+import { ProblemError } from "../../../contracts/problem";
+import { Duration } from "../../../contracts/units";
+import { pollUntil, type PollOptions } from "../../command/poll";
+import type { NomadApi } from "../../systems/nomad/api";
+import { formatTaskEvent, type AllocationListEntry } from "../../systems/nomad/schemas";
 
 /** Timeout for Nomad to place the image pull job, which normally takes seconds. */
 const PLACEMENT_TIMEOUT = Duration.minutes(1);
@@ -14,7 +13,7 @@ const POLL_INTERVAL = Duration.seconds(1);
 interface PullOptions extends Pick<PollOptions, "signal" | "clock"> {
   /** Names of the app nodes. */
   readonly nodes: readonly string[];
-  readonly report: StepProgressCallback;
+  readonly report: (line: string) => void;
 }
 
 /**
