@@ -28,6 +28,7 @@ const BUILT = { ...UNPINNED_IMAGES, backend: PUSHED, frontend: PUSHED, rlService
 const CA = withRealMachines("-----BEGIN");
 const ALERT_URL = "https://alerts.gold.test/secret-topic";
 const WHOLE = ["foundation", "secrets", "pull", "data-plane", "app", "cutover", "health"];
+let hasPulled: boolean;
 
 const home = process.cwd();
 let folder: string;
@@ -48,6 +49,7 @@ beforeEach(async () => {
   const base = parseEnvironment("production", input);
   env = { ...base, images: { ...base.images, lockFile: LOCK } };
   writeFileSync(LOCK, JSON.stringify(BUILT));
+  hasPulled = false;
   node = new DataNodeDouble(join(folder, "volumes"));
   env = node.hosts(env);
   [stored, applied, tainted, events, failAt] = [new Map(), new Set(), [], [], undefined];
@@ -124,7 +126,12 @@ async function deploy(
     connect: (token) => ({ env, secrets: () => (expect(token).toBe("manager"), store) }) as unknown as Connection,
     openRegistry: () => ({ digest: async () => DIGEST, platforms: async () => new Map([["linux/amd64", DIGEST]]) }),
     volumes: () => node,
-    pullImages: async () => (happen("pull"), []),
+    async pullImages() {
+      // The nodes keep the images, so a second pull transfers nothing.
+      if (!hasPulled) happen("pull");
+      hasPulled = true;
+      return [];
+    },
     checkHealth: async () => (happen("health"), "healthy"),
     ...io,
   });
