@@ -11,6 +11,7 @@ import { containerName } from "../../constructs/lab/names";
 import { NON_PLATFORM_SERVICE_PORT } from "../../constructs/lab/tailnet";
 import { DAY_MS } from "../../contracts/candle-interval";
 import { IMAGE_ROLES } from "../../contracts/images";
+import { FEED_DEFINITIONS } from "../../contracts/markets";
 import { PORT_GUARD_SERVICE } from "../../contracts/port-guard";
 import { quoteShellWord } from "../../contracts/shell";
 import { labExistingMachines as input } from "../../environments/lab-existing";
@@ -67,6 +68,9 @@ const readCutoverState = async () =>
 function initFlags(): string {
   const { images, resources, tuning, coverage, alerts, dataMove, cutover, dataPlane, legacy, egress } = input;
   const { app: _app, timescale: _timescale, ...moveSettings } = dataMove;
+  // The real worker polls these feeds on a one-minute tick, and skips the tick after each poll. Its period is three
+  // minutes once a poll takes two ticks, so it gets an operator's limits, and a window that exceeds them.
+  const polled = { trades: FEED_DEFINITIONS.trades.silence, open_interest: FEED_DEFINITIONS.open_interest.silence };
   const settings = {
     ...Object.fromEntries(IMAGE_ROLES.map((role) => [`images.${role}`, images[role]])),
     "images.expectedSize": images.expectedSize,
@@ -82,7 +86,7 @@ function initFlags(): string {
     egress,
     resources,
     tuning,
-    coverage,
+    coverage: { ...coverage, live: "6m", maxSilence: { ...coverage.maxSilence, ...polled } },
     "alerts.deadManInterval": alerts.deadManInterval,
     ...Object.fromEntries(Object.entries(moveSettings).map(([name, value]) => [`dataMove.${name}`, value])),
     // The baseline comes from legacy's double, which does none of the real app's work.
