@@ -3,6 +3,7 @@
  * references.
  */
 import { REHEARSAL_JOB } from "./backup-rehearsal";
+import { listDeclaredServices, type DeclaredServiceJob, type WithServices } from "./declared-services";
 import { port, type Port } from "./units";
 
 /**
@@ -28,7 +29,7 @@ export interface Container {
 }
 
 /** Optional sections of an environment file that enable additional jobs. */
-interface OptionalSections {
+interface OptionalSections extends WithServices {
   readonly binance?: object;
   readonly metrics?: object;
   readonly marketDataRetention?: object | string;
@@ -257,7 +258,7 @@ export const JOBS = Object.fromEntries(JOB_KEYS.map((key) => [key, SERVICES[key]
 
 /** Prefix of the job IDs of `app.jobs`. It prevents collisions with platform jobs that a later release adds. */
 export const DECLARED_JOB_PREFIX = "gvfx-job-";
-export type JobName = (typeof JOBS)[JobKey] | `${typeof DECLARED_JOB_PREFIX}${string}`;
+export type JobName = (typeof JOBS)[JobKey] | `${typeof DECLARED_JOB_PREFIX}${string}` | DeclaredServiceJob;
 export type JobRecord = ServiceRecord & { readonly job: JobName };
 
 /** Returns the Nomad job ID for a key of the environment's `app.jobs`. */
@@ -279,10 +280,23 @@ export function listDeclaredJobs({ app }: OptionalSections): JobRecord[] {
   }));
 }
 
-/** Returns the declarations of the Nomad jobs that an environment deploys, both built-in and from `app.jobs`. */
+/** Returns a JobRecord for each block of the environment's `services`. */
+function listServiceJobs(environment: WithServices): JobRecord[] {
+  return listDeclaredServices(environment).map(({ job, hostPort, volume, appImage }) => ({
+    job,
+    registers: hostPort === undefined ? [] : [job],
+    runs: volume ? "single" : "replicated",
+    appImage,
+    reads: [],
+    writes: appImage === "backend" ? "app-data" : "nothing",
+    onFailure: "recovery",
+  }));
+}
+
+/** Returns the declarations of the Nomad jobs that an environment deploys: built-in, `app.jobs` and `services`. */
 export function listJobRecords(environment: OptionalSections): JobRecord[] {
   const enabled = JOB_RECORDS.filter(({ onlyWith }) => onlyWith === undefined || environment[onlyWith] !== undefined);
-  return [...enabled, ...listDeclaredJobs(environment)];
+  return [...enabled, ...listDeclaredJobs(environment), ...listServiceJobs(environment)];
 }
 
 /** Returns the names of the Nomad jobs that an environment deploys, optionally filtered by `matches`. */

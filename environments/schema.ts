@@ -32,6 +32,7 @@ import {
   rolloutSchema,
   tuningSchema,
 } from "./schema/platform";
+import { servicesSchema } from "./schema/services";
 import { tailnetSchema } from "./schema/tailnet";
 
 export const environmentSchema = z.strictObject({
@@ -129,6 +130,8 @@ export const environmentSchema = z.strictObject({
    * omitted, none.
    */
   app: appSchema.optional(),
+  /** Your own long-running services, by name. Each runs as `gvfx-svc-NAME`. If omitted, none. */
+  services: servicesSchema.optional(),
   dataPlane: dataPlaneSchema,
   /** Enables Prometheus, the metrics page and metric alerts. If omitted, no metrics are collected. */
   metrics: metricsSchema.optional(),

@@ -1,0 +1,53 @@
+/** Schema of the `services` section, which declares the operator's own long-running services: docs/guides/extend.md. */
+import * as z from "zod";
+import { APP_IMAGE_ROLES } from "../../contracts/images";
+import { count, dnsLabel, nonEmpty, portNumber, size, withExample } from "./fields";
+import { envKeySchema, envVariablesSchema } from "./platform";
+
+const containerPath = withExample(z.string().regex(/^\/./, "must be an absolute path in the container"), "/data");
+
+const serviceSchema = z.strictObject({
+  /** Image and tag. `gvfx images resolve` pins its digest. If omitted, `appImage` applies. */
+  image: nonEmpty("redis:8").optional(),
+  /** The app image to run instead of `image`. Each release updates the service. If omitted, `image` applies. */
+  appImage: withExample(z.enum(APP_IMAGE_ROLES), "backend").optional(),
+  /** Program and arguments, run without a shell. If omitted, the image's own. */
+  command: withExample(z.array(z.string()).min(1), ["redis-server", "--appendonly", "yes"]).optional(),
+  /** TCP port in the container. If omitted, the service has no port and no Consul name. */
+  port: portNumber(6379).optional(),
+  /** Port on the node's tailnet address. If omitted, `port`. */
+  hostPort: portNumber(16379).optional(),
+  /** Who may connect, besides the platform's nodes and their jobs. If omitted, nobody. */
+  reachableBy: withExample(z.array(z.enum(["operators", "users"])), ["operators"]).optional(),
+  /**
+   * Path in the container of a folder that persists on the data node and is backed up. `{ path, backup: false, reason }`
+   * leaves it out of the backups. If omitted, the service keeps no data.
+   */
+  volume: withExample(
+    z.union(
+      [
+        containerPath,
+        z.strictObject({ path: containerPath, backup: z.literal(false), reason: nonEmpty("only a cache") }),
+      ],
+      { error: "must be an absolute path in the container, or { path, backup: false, reason }" },
+    ),
+    "/data",
+  ).optional(),
+  /** Secrets that the service receives as environment variables. If omitted, none. */
+  secrets: withExample(z.array(envKeySchema), ["REDIS_PASSWORD"]).optional(),
+  /** Environment variables that are no secrets. If omitted, none. */
+  settings: envVariablesSchema({ LOG_LEVEL: "debug" }).optional(),
+  /** Number of allocations. */
+  replicas: count(1).prefault(1),
+  /** CPU reservation, in MHz. */
+  cpuMhz: count(100).prefault(100),
+  /** Memory reservation and limit. */
+  memory: size("256MiB").prefault("256MiB"),
+  /** HTTP path that returns 2xx while the service is healthy. If omitted, the port must accept connections. */
+  health: withExample(z.string().regex(/^\/\S*$/, "must be an HTTP path, such as /health"), "/health").optional(),
+});
+export type DeclaredService = z.output<typeof serviceSchema>;
+
+export const servicesSchema = withExample(z.record(dnsLabel("redis"), serviceSchema), {
+  redis: { image: "redis:8", port: 6379, volume: "/data" },
+});
