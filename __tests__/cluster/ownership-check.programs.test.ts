@@ -6,7 +6,7 @@ import { OwnershipCheck } from "../../constructs/cluster/ownership-check";
 import { ClusterPki } from "../../constructs/cluster/pki";
 import { TerraformData } from "../../constructs/state/terraform-data";
 import { INITIAL_KEY_ROTATION_STATE, type KeyRotationState } from "../../contracts/rotation";
-import { describeUnless, hasTerraform, TerraformFolder } from "../systems/terraform/support/terraform";
+import { describeUnless, findMissingProviders, TerraformFolder } from "../systems/terraform/support/terraform";
 import { synthesize } from "./support/cluster";
 import { NodeDouble } from "./support/node-double";
 
@@ -48,7 +48,7 @@ async function apply(folder: TerraformFolder, node: NodeDouble, authority: KeyRo
   return { status, output, doubles: (await folder.run("state", "list")).stdout.match(/double-\w+/g) ?? [] };
 }
 
-describeUnless(hasTerraform ? undefined : "terraform is not on PATH", "the ownership check", () => {
+describeUnless(findMissingProviders("hashicorp/tls", "hashicorp/random"), "the ownership check", () => {
   test("admits its own state through a CA rotation, and stops a fresh state before any change", async () => {
     const [node, own, fresh] = [new NodeDouble(), new TerraformFolder(), new TerraformFolder()];
     const first = INITIAL_KEY_ROTATION_STATE.authority;

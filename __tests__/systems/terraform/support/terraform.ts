@@ -16,6 +16,20 @@ export function describeUnless(missing: string | undefined, title: string, body:
   describe.skip(`${title} (skipped: ${missing})`, body);
 }
 
+/** Returns why Terraform cannot run with these providers, such as "hashicorp/tls"; undefined if it can. */
+export function findMissingProviders(...sources: string[]): string | undefined {
+  if (!hasTerraform) return "terraform is not on PATH";
+  const folder = new TerraformFolder();
+  const providers = Object.fromEntries(sources.map((source) => [source.split("/")[1], { source }]));
+  folder.write("main.tf.json", { terraform: { required_providers: providers } });
+  const { status } = spawnSync("terraform", [`-chdir=${folder.path}`, "init", "-input=false"], {
+    env: { ...process.env, CHECKPOINT_DISABLE: "1" },
+    timeout: 60_000,
+  });
+  folder.remove();
+  return status === 0 ? undefined : "terraform finds no providers";
+}
+
 export interface TerraformResult {
   readonly status: number | null;
   readonly stdout: string;
