@@ -9,8 +9,8 @@ export type DeclaredServiceJob = `${typeof DECLARED_SERVICE_PREFIX}${string}`;
 export interface ServiceBlock {
   readonly image?: string;
   readonly appImage?: "backend" | "frontend" | "rlService";
-  readonly port?: Port;
-  readonly hostPort?: Port;
+  readonly port?: number;
+  readonly hostPort?: number;
   readonly reachableBy?: readonly ("operators" | "users")[];
   readonly volume?: string | { readonly path: string; readonly backup: false; readonly reason: string };
   readonly secrets?: readonly string[];
@@ -27,7 +27,10 @@ export interface ServiceFacts {
   readonly hostPort: Port | undefined;
   readonly reachableBy: NonNullable<ServiceBlock["reachableBy"]>;
   readonly volume: { readonly path: string; readonly backedUp: boolean } | undefined;
+  /** The secrets' names in the secret store. */
   readonly secrets: readonly string[];
+  /** Whether it receives one of the exchange's credentials, and so can place orders. */
+  readonly holdsExchangeKey: boolean;
   readonly replicas: number;
 }
 
@@ -38,17 +41,31 @@ export interface WithServices {
 
 export const serviceJobId = (name: string): DeclaredServiceJob => `${DECLARED_SERVICE_PREFIX}${name}`;
 
+/** Matches the app's credentials for the exchange, and a service's own that are named after it. */
+const EXCHANGE_CREDENTIAL = /BINGX_/;
+
+/** Splits an entry of `secrets`, which is `NAME`, or `VARIABLE:NAME` if the service expects another name. */
+export function parseSecretEntry(entry: string): { readonly variable: string; readonly field: string } {
+  const [variable, field = variable] = entry.split(":");
+  return { variable, field };
+}
+
+const listStoredNames = ({ secrets = [] }: Pick<ServiceBlock, "secrets">): string[] => [
+  ...new Set(secrets.map((entry) => parseSecretEntry(entry).field)),
+];
+
 /** Returns the environment's services, in the order of its file. */
 export function listDeclaredServices({ services = {} }: WithServices): ServiceFacts[] {
   return Object.entries(services).map(([name, { volume, ...block }]) => ({
     name,
     job: serviceJobId(name),
     appImage: block.appImage ?? null,
-    hostPort: block.hostPort ?? block.port,
+    hostPort: (block.hostPort ?? block.port) as Port | undefined,
     reachableBy: block.reachableBy ?? [],
     volume:
       typeof volume === "string" ? { path: volume, backedUp: true } : volume && { path: volume.path, backedUp: false },
-    secrets: [...new Set(block.secrets)],
+    secrets: listStoredNames(block),
+    holdsExchangeKey: listStoredNames(block).some((field) => EXCHANGE_CREDENTIAL.test(field)),
     replicas: block.replicas ?? 1,
   }));
 }

@@ -1,5 +1,4 @@
 /** The platform's container images by role, and the digests that images.lock.json pins them to. */
-import { mapContainerServices, CONTAINER_KEYS } from "./services";
 
 /** Official images of the optional gvfx-metrics job. */
 export const METRICS_IMAGES = {
@@ -25,9 +24,11 @@ export const IMAGE_ROLES = [
   "restic",
   "runtime",
   ...METRICS_ROLES,
-  ...CONTAINER_KEYS,
 ] as const;
 export type ImageRole = (typeof IMAGE_ROLES)[number];
+/** The role of the image of a block in `services`. See service-images.ts. */
+export type ServiceImageRole = `svc-${string}`;
+export type LockRole = ImageRole | ServiceImageRole;
 
 export interface LockedImage {
   /** The manifest's digest in the registry: `sha256:` and 64 hex digits. Null until it is resolved. */
@@ -41,7 +42,7 @@ export interface LockedImage {
    */
   readonly from?: "backend";
 }
-export type ImageLock = Readonly<Record<ImageRole, LockedImage>>;
+export type ImageLock = Readonly<Record<ImageRole, LockedImage> & Partial<Record<ServiceImageRole, LockedImage>>>;
 
 /**
  * Name of the Terraform output that maps each image digest in a stack's jobs to its git revision or upstream version.
@@ -69,7 +70,7 @@ export function imageRolesOf(environment: { readonly metrics?: object }): readon
  * is pinned.
  */
 const OPTIONAL_LOCK_ENTRIES = Object.fromEntries(
-  ["runtime", ...METRICS_ROLES, ...CONTAINER_KEYS].map((role) => [role, { digest: null, source: null }]),
+  ["runtime", ...METRICS_ROLES].map((role) => [role, { digest: null, source: null }]),
 );
 
 /**
@@ -103,9 +104,8 @@ export function selectRuntimeImage({ runtime, backend }: ImageLock): LockedImage
   return backend.digest === null ? (runtime ?? UNPINNED_IMAGES.runtime) : { ...backend, from: "backend" };
 }
 
+/** Any role is accepted, because the file may outlive a service, and several environments may share it. */
 function lockEntryErrors(role: string, value: unknown): string[] {
-  if (!(IMAGE_ROLES as readonly string[]).includes(role))
-    return [`${role} is not an image of the platform; remove it (roles: ${IMAGE_ROLES.join(", ")})`];
   const { digest, source, from } = (value ?? {}) as Partial<LockedImage>;
   const errors: string[] = [];
   if (digest !== null && !/^sha256:[0-9a-f]{64}$/.test(String(digest)))
@@ -135,7 +135,6 @@ export const TESTED_TAGS = {
   runtime: RUNTIME_IMAGE.tag,
   prometheus: METRICS_IMAGES.prometheus.tag,
   postgresExporter: METRICS_IMAGES.postgresExporter.tag,
-  ...mapContainerServices(({ tag }) => tag),
 } satisfies Record<Exclude<ImageRole, AppImageRole>, string>;
 
 /**

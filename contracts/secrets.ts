@@ -2,6 +2,7 @@
  * The secrets catalog: each secret's path in the secret store, its readers and its origin. Policies grant access by
  * path, so all secrets at one path have the same readers, except that a declared job receives only those that it names.
  */
+import { listDeclaredServices, type WithServices } from "./declared-services";
 import { ENV_CONTRACT } from "./env";
 import {
   JOB_NAME_BY_APP_SERVICE,
@@ -12,6 +13,7 @@ import {
   type JobRecord,
   JOBS,
   listDeclaredJobs,
+  listServiceJobs,
 } from "./services";
 import { TRADINGVIEW_COOKIES } from "./tradingview";
 
@@ -246,7 +248,7 @@ export const SECRETS: readonly Secret[] = [
 ];
 
 /** The environment fields that declare additional secrets, and the jobs that read them. */
-export interface SecretDeclarations {
+export interface SecretDeclarations extends WithServices {
   readonly app?: {
     readonly secrets?: Readonly<
       Record<string, { readonly services?: readonly AppService[]; readonly required: boolean }>
@@ -257,7 +259,7 @@ export interface SecretDeclarations {
   };
 }
 
-/** Folder in the secret store that holds the secrets of an environment's `app.secrets`. */
+/** Folder in the secret store that holds the secrets of an environment's `app.secrets` and `services`. */
 export const DECLARED_SECRETS_FOLDER = "app/declared/";
 
 /**
@@ -268,27 +270,46 @@ export function isOptionalAppSecret({ path, required }: Secret): boolean {
 }
 
 /**
- * Returns an environment's secret catalog: SECRETS plus its `app.secrets`, with its `app.jobs` added as readers. Each
- * secret in `app.secrets` has its own path, so that it does not move when its readers change.
+ * Returns an environment's secret catalog: SECRETS, its `app.secrets` and the other names that its `services` list, with
+ * its `app.jobs` and `services` added as readers. Each added secret has its own path, so that it does not move when its
+ * readers change.
  */
-export function buildSecretCatalog({ app }: SecretDeclarations): readonly Secret[] {
-  if (!app) return SECRETS;
-  const declared = Object.entries(app.secrets ?? {}).map(([field, { services = [], required }]): Secret => ({
+export function buildSecretCatalog({ app, services }: SecretDeclarations): readonly Secret[] {
+  if (!app && !services) return SECRETS;
+  const declare = (field: string, readers: JobName[], required: boolean, purpose: string): Secret => ({
     field,
     path: `${DECLARED_SECRETS_FOLDER}${field}`,
-    readers: services.map((service) => JOB_NAME_BY_APP_SERVICE[service]),
+    readers,
     origin: "operator",
     required,
-    purpose: `the app's ${field}`,
-  }));
-  return [...SECRETS, ...declared].map((secret) => ({
+    purpose,
+  });
+  const known = [
+    ...SECRETS,
+    ...Object.entries(app?.secrets ?? {}).map(([field, { services: readers = [], required }]) =>
+      declare(
+        field,
+        readers.map((service) => JOB_NAME_BY_APP_SERVICE[service]),
+        required,
+        `the app's ${field}`,
+      ),
+    ),
+  ];
+  const blocks = listDeclaredServices({ services });
+  const added = [...new Set(blocks.flatMap(({ secrets }) => secrets))]
+    .filter((field) => !known.some((secret) => secret.field === field))
+    .map((field) => declare(field, [], true, `a service's ${field}`));
+  const records = [...listDeclaredJobs({ app }), ...listServiceJobs({ services })];
+  const naming = [
+    ...Object.entries(app?.jobs ?? {}).map(([name, { secrets }]) => ({ job: declaredJobId(name), secrets })),
+    ...blocks,
+  ];
+  return [...known, ...added].map((secret) => ({
     ...secret,
     readers: [
       ...secret.readers,
-      ...findReaders(listDeclaredJobs({ app }), secret.path),
-      ...Object.entries(app.jobs ?? {}).flatMap(([name, { secrets }]) =>
-        secrets?.includes(secret.field) ? [declaredJobId(name)] : [],
-      ),
+      ...findReaders(records, secret.path),
+      ...naming.filter(({ secrets }) => secrets?.includes(secret.field)).map(({ job }) => job),
     ],
   }));
 }

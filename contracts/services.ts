@@ -6,28 +6,6 @@ import { REHEARSAL_JOB } from "./backup-rehearsal";
 import { listDeclaredServices, type DeclaredServiceJob, type WithServices } from "./declared-services";
 import { port, type Port } from "./units";
 
-/**
- * Specification of a service that consists of a single container. It runs as one replica, on any app node with enough
- * capacity.
- */
-export interface Container {
-  /** Image repository. The digest comes from images.lock.json. */
-  readonly image: string;
-  /** Image tag from which the digest is resolved. */
-  readonly tag: string;
-  readonly command?: readonly [string, ...string[]];
-  readonly env?: Readonly<Record<string, string>>;
-  /**
-   * Port inside the container. Nomad publishes it on a dynamic port, which clients find through Consul's SRV records.
-   */
-  readonly port: number;
-  /** Path of the HTTP health check. GET must return 2xx while the service is healthy. */
-  readonly health: string;
-  readonly cpuMhz: number;
-  /** Memory reservation, for example "64MiB". */
-  readonly memory: string;
-}
-
 /** Optional sections of an environment file that enable additional jobs. */
 interface OptionalSections extends WithServices {
   readonly binance?: object;
@@ -69,8 +47,6 @@ interface ServiceRecord {
    * drain timeout.
    */
   readonly metrics?: readonly [service: string, path: string];
-  /** Complete specification of a single-container service. Other services are specified in constructs/jobs. */
-  readonly container?: Container;
 }
 
 /**
@@ -281,13 +257,13 @@ export function listDeclaredJobs({ app }: OptionalSections): JobRecord[] {
 }
 
 /** Returns a JobRecord for each block of the environment's `services`. */
-function listServiceJobs(environment: WithServices): JobRecord[] {
-  return listDeclaredServices(environment).map(({ job, hostPort, volume, appImage }) => ({
+export function listServiceJobs(environment: WithServices): JobRecord[] {
+  return listDeclaredServices(environment).map(({ job, hostPort, replicas, appImage }) => ({
     job,
     registers: hostPort === undefined ? [] : [job],
-    runs: volume ? "single" : "replicated",
+    runs: replicas > 1 ? "replicated" : "single",
     appImage,
-    reads: [],
+    reads: appImage === "backend" ? ["data/postgres-app"] : [],
     writes: appImage === "backend" ? "app-data" : "nothing",
     onFailure: "recovery",
   }));
@@ -330,8 +306,8 @@ export function listAppDataWriterJobs(environment: OptionalSections): readonly s
 }
 
 /** Returns the Consul services that only this job may register. */
-export function listJobConsulServices(job: string): readonly string[] {
-  return JOB_RECORDS.find((record) => record.job === job)?.registers ?? [];
+export function listJobConsulServices(job: string, environment: WithServices = {}): readonly string[] {
+  return [...JOB_RECORDS, ...listServiceJobs(environment)].find((record) => record.job === job)?.registers ?? [];
 }
 /** Every Consul service that a job of the platform registers. */
 export const PLATFORM_SERVICES: readonly string[] = JOB_KEYS.flatMap((key) => getServiceRecord(key).registers);
@@ -345,27 +321,6 @@ export const METRICS_SCRAPE_TARGETS: readonly {
   const { metrics, job } = getServiceRecord(key);
   return metrics ? [{ name: job.replace("gvfx-", ""), service: metrics[0], path: metrics[1] }] : [];
 });
-
-/** Key of a single-container service, whose job is generated from its `container` specification. */
-export type ContainerKey = {
-  [Key in JobKey]: (typeof SERVICES)[Key] extends { readonly container: Container } ? Key : never;
-}[JobKey];
-export const CONTAINER_KEYS = JOB_KEYS.filter((key) => getServiceRecord(key).container) as ContainerKey[];
-/** Returns the specification of a single-container service. */
-export function getContainerSpec(key: ContainerKey): Container {
-  return getServiceRecord(key).container!;
-}
-/** @deprecated Keys of the single-container services and the optional jobs. Use `CONTAINER_KEYS` or `listDeployedJobNames`. */
-export const ADDED_KEYS = JOB_KEYS.filter((key) => getServiceRecord(key).container ?? getServiceRecord(key).onlyWith);
-/** Builds a record with one value for each single-container service. */
-export function mapContainerServices<T>(
-  value: (container: Container, key: ContainerKey) => T,
-): Readonly<Record<ContainerKey, T>> {
-  return Object.fromEntries(CONTAINER_KEYS.map((key) => [key, value(getContainerSpec(key), key)])) as Record<
-    ContainerKey,
-    T
-  >;
-}
 
 /** The app's four services, whose environment variables contracts/env.ts defines. */
 export const APP_SERVICES = ["api", "worker", "frontend", "rl-service"] as const;
@@ -497,16 +452,12 @@ export const TAILNET_CIDR = "100.64.0.0/10";
 
 /** @deprecated Use {@link METRICS_SCRAPE_TARGETS}. */
 export { METRICS_SCRAPE_TARGETS as MEASURED };
-/** @deprecated Use {@link mapContainerServices}. */
-export { mapContainerServices as byContainer };
 /** @deprecated Use {@link listDeployedJobNames}. */
 export { listDeployedJobNames as jobsOf };
 /** @deprecated Use {@link listAppDataWriterJobs}. */
 export { listAppDataWriterJobs as listAppWriters };
 /** @deprecated Use {@link listJobConsulServices}. */
 export { listJobConsulServices as servicesOf };
-/** @deprecated Use {@link getContainerSpec}. */
-export { getContainerSpec as containerOf };
 /** @deprecated Use {@link JOB_NAME_BY_APP_SERVICE}. */
 export { JOB_NAME_BY_APP_SERVICE as APP_SERVICE_JOB };
 /** @deprecated Use {@link WORKER_OWNER_VALUES}. */

@@ -4,7 +4,6 @@
  * test doubles.
  */
 import { PINNED_IMAGES, PINNED_VERSIONS } from "../contracts/versions";
-import { mapContainerServices } from "../contracts/services";
 import { production } from "./example";
 import type { EnvironmentInput } from "./schema";
 import { LAB_PUBLIC_HOSTNAME } from "./schema/lab";
@@ -98,7 +97,6 @@ export const labWithoutTailnet: EnvironmentInput = {
     runtime: `${REGISTRY}/bun`,
     prometheus: `${REGISTRY}/metrics`,
     postgresExporter: `${REGISTRY}/postgres-exporter`,
-    ...mapContainerServices((_, key) => `${REGISTRY}/${String(key).toLowerCase()}`),
   },
   // The health deadline is shorter than production's, because the images are already on the nodes. It must still cover
   // the first deploy, when all jobs start during the first backup and its test restore. Those take about 30 s on two

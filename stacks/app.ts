@@ -8,9 +8,9 @@ import type { Environment } from "../environments/schema";
 import { gatewayJob } from "../constructs/gateway/job";
 import { apiJob, frontendJob, rlServiceJob } from "../constructs/jobs/app";
 import { binanceBackfillJob, binanceJob } from "../constructs/jobs/binance";
-import { containerJobs } from "../constructs/jobs/container";
 import { declaredJobs } from "../constructs/jobs/declared";
 import { imagePrepullJob } from "../constructs/jobs/prepull";
+import { serviceJobs } from "../constructs/jobs/service";
 import { buildMarketDataTrimJob } from "../constructs/jobs/trim";
 import { AppVariables } from "../constructs/jobs/variables";
 import { workerJob } from "../constructs/jobs/worker";
@@ -63,8 +63,8 @@ export class AppStack extends PlatformStack {
       new NomadJob(this, "binance-backfill", { job: binanceBackfillJob(environment, images), ...deploy });
     }
 
-    // User-defined jobs: single-container services in contracts/services.ts, and the environment's `app.jobs`.
-    for (const job of [...containerJobs(environment, images), ...declaredJobs(environment, images)])
+    // The operator's own jobs: the environment's `services` and `app.jobs`.
+    for (const job of [...serviceJobs(environment, images), ...declaredJobs(environment, images)])
       new NomadJob(this, job.id.replace("gvfx-", ""), { job, ...deploy });
   }
 }

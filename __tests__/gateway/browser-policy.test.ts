@@ -6,7 +6,7 @@ import { browserPolicy } from "../../constructs/gateway/origins";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import type { JobSpec } from "../../constructs/nomad/spec";
 import { BROWSER_POLICY_ENV_VARIABLE, internalPolicy, type BrowserPolicy } from "../../contracts/hosts";
-import { CONTAINER_KEYS, JOB_KEYS } from "../../contracts/services";
+import { JOB_KEYS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import { guardServer } from "../../runtime/shared/browser-guard";
 import { environment, everything, pinned } from "../jobs/support/example-environment";
@@ -14,9 +14,7 @@ import { environment, everything, pinned } from "../jobs/support/example-environ
 const gateway = { allowedOrigins: ["https://Trading.Example.com"] };
 const policy = browserPolicy({ ...environment, gateway });
 
-/** Returns the jobs, except the single-container services, whose images are the operator's. */
-const buildJobs = (env: Environment): JobSpec[] =>
-  JOB_KEYS.filter((key) => !CONTAINER_KEYS.some((it) => it === key)).map((key) => JOB_BUILDERS[key](env, pinned));
+const buildJobs = (env: Environment): JobSpec[] => JOB_KEYS.map((key) => JOB_BUILDERS[key](env, pinned));
 
 /** Returns the status that a guarded server gives a request. */
 async function statusOf(headers: Record<string, string>, guard: BrowserPolicy = policy): Promise<number> {

@@ -1,4 +1,5 @@
 /** The guardrails that apply to every job. They check the rendered JSON, not the construct that produced it. */
+import { DECLARED_SERVICE_PREFIX } from "../../contracts/declared-services";
 import type { Secret } from "../../contracts/secrets";
 import { EGRESS_NETWORK, HOST_NETWORK, JOBS, NODE_CLASS } from "../../contracts/services";
 import { knownJobFieldsRule, JobFieldTypeError } from "./fields";
@@ -17,6 +18,11 @@ import { readsOnlyOwnVariablesRule, singleWorkerRule, workerOnlyEnvRule } from "
 /** Returns whether the restart policy omits a field, which Nomad would fill in with its own default. */
 function hasIncompleteRestartPolicy({ RestartPolicy }: UnvalidatedGroup): boolean {
   return (["Attempts", "Interval", "Delay", "Mode"] as const).some((field) => RestartPolicy?.[field] === undefined);
+}
+
+/** Returns whether a group is a block of `services` without a port. Its health is the state of its task. */
+function isPortlessService({ ID = "" }: UnvalidatedJob, { Networks = [] }: UnvalidatedGroup): boolean {
+  return ID.startsWith(DECLARED_SERVICE_PREFIX) && !Networks.some((it) => it.ReservedPorts ?? it.DynamicPorts);
 }
 
 export const JOB_RULES: readonly JobRule[] = [
@@ -140,6 +146,7 @@ export const JOB_RULES: readonly JobRule[] = [
         // guardian job monitors the age of the latest recovery point.
         !isBatch(job) &&
           job.ID !== JOBS.backupStream &&
+          !isPortlessService(job, group) &&
           !group.Services?.length &&
           "registers no service, so nothing checks it. Fix: add one with a Probe",
         !isBatch(job) &&

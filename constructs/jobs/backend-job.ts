@@ -26,24 +26,33 @@ export interface BackendJobProps {
   readonly tasks: readonly BackendJobTask[];
 }
 
+/** Gives a task the app's settings, its database and its route to the exchange. */
+export function withBackendSettings(env: Environment, job: JobName, task: TaskSpec): TaskSpec {
+  return {
+    ...task,
+    env: { ...buildInheritedBackendEnv(env), TIMESCALE_POOL_MAX: String(BACKEND_JOB_DB_POOL_SIZE), ...task.env },
+    templates: [appDatabaseTemplate(env, job, "TIMESCALE_URL"), ...(task.templates ?? [])],
+    ...buildTaskVaultSettings(env, job),
+    ...selectEgressNetwork(env),
+  };
+}
+
 export function backendJob(
   env: Environment,
   lock: ImageLock,
   { id, rationale, group, tasks }: BackendJobProps,
 ): JobSpec {
-  const [first, ...others] = tasks.map((task): TaskSpec => ({
-    ...task,
-    image: imageReference(env.images.backend, lock.backend),
-    command: "bun",
-    env: { ...buildInheritedBackendEnv(env), TIMESCALE_POOL_MAX: String(BACKEND_JOB_DB_POOL_SIZE), ...task.env },
-    templates: [appDatabaseTemplate(env, id, "TIMESCALE_URL"), ...(task.templates ?? [])],
-    ...buildTaskVaultSettings(env, id),
-    killSignal: "SIGTERM",
-    killTimeout: Duration.seconds(10),
-    ...selectEgressNetwork(env),
-    dnsServer: NODE_TAILNET_ADDRESS,
-    init: true,
-  }));
+  const [first, ...others] = tasks.map((task) =>
+    withBackendSettings(env, id, {
+      ...task,
+      image: imageReference(env.images.backend, lock.backend),
+      command: "bun",
+      killSignal: "SIGTERM",
+      killTimeout: Duration.seconds(10),
+      dnsServer: NODE_TAILNET_ADDRESS,
+      init: true,
+    }),
+  );
   return {
     id,
     region: env.nomad.region,

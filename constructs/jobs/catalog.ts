@@ -1,9 +1,6 @@
-/**
- * The builder function of every platform job. A service that only runs a container image needs no builder, because its
- * job is generated from its record in contracts/services.ts.
- */
+/** The builder function of every platform job. */
 import type { ImageLock } from "../../contracts/images";
-import { mapContainerServices, SINGLETON_DATA_JOBS, JOB_KEYS, type JobKey, JOBS } from "../../contracts/services";
+import { SINGLETON_DATA_JOBS, JOB_KEYS, type JobKey, JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import { gatewayJob } from "../gateway/job";
 import { metricsJob } from "../metrics/job";
@@ -13,7 +10,6 @@ import { backupJob } from "./backup";
 import { backupRehearsalJob } from "./backup-rehearsal";
 import { backupStreamJob } from "./backup-stream";
 import { binanceBackfillJob, binanceJob } from "./binance";
-import { containerJob } from "./container";
 import { convexJob } from "./convex";
 import { guardianJob } from "./guardian";
 import { objectstoreJob } from "./objectstore";
@@ -40,7 +36,6 @@ export const JOB_BUILDERS: Readonly<Record<JobKey, (env: Environment, lock: Imag
   binance: binanceJob,
   binanceBackfill: binanceBackfillJob,
   metrics: metricsJob,
-  ...mapContainerServices((_, key) => (env: Environment, lock: ImageLock) => containerJob(key, env, lock)),
 };
 
 /** Jobs that hold data or must be singletons. If the environment sets `protect`, Terraform refuses to destroy them. */

@@ -91,7 +91,15 @@ export const CHECK_TIMEOUT = Duration.seconds(3);
 export const RESTART_UNHEALTHY_AFTER = Duration.minutes(2);
 
 /** Nomad job priorities, up to 100. Jobs with a higher priority are placed first when capacity is short. */
-export const PRIORITY = { worker: 90, dataPlane: 80, gateway: 75, app: 60, backup: 50, images: 20 } as const;
+export const PRIORITY = {
+  worker: 90,
+  dataPlane: 80,
+  gateway: 75,
+  app: 60,
+  backup: 50,
+  service: 40,
+  images: 20,
+} as const;
 
 /** @deprecated Use {@link KEEP_RUNNING_ON_DISCONNECT}. */
 export { KEEP_RUNNING_ON_DISCONNECT as STAYS_WHERE_IT_IS };

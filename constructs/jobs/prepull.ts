@@ -9,7 +9,15 @@
  *
  * If an image is already present, its container exits immediately.
  */
-import { imageOfRole, imageRolesOf, UNPINNED_IMAGES, type ImageLock, type ImageRole } from "../../contracts/images";
+import {
+  imageOfRole,
+  imageRolesOf,
+  UNPINNED_IMAGES,
+  type ImageLock,
+  type LockRole,
+  imageReference,
+} from "../../contracts/images";
+import { listServiceImages } from "../../contracts/service-images";
 import { JOBS } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
@@ -84,15 +92,25 @@ export function buildReleaseImagePullJob(env: Environment, id: string, images: r
  * differ.
  */
 function distinctImages(env: Environment, lock: ImageLock): readonly [ImageToPull, ...ImageToPull[]] {
-  const all = imageRolesOf(env).map((role) => ({ role, image: imageOfRole(env.images, lock, role) }));
+  const all = [
+    ...imageRolesOf(env).map((role) => ({ role, image: imageOfRole(env.images, lock, role) })),
+    ...listServiceImagesToPull(env, lock),
+  ];
   const [first, ...others] = all.filter(
     ({ role, image }, index) => role === "runtime" || all.findIndex((other) => other.image === image) === index,
   );
   return [first, ...others];
 }
 
+export function listServiceImagesToPull(env: Environment, lock: ImageLock): ImageToPull[] {
+  return listServiceImages(env, lock).map(({ role, repository, pin }) => ({
+    role,
+    image: imageReference(repository, pin),
+  }));
+}
+
 interface ImageToPull {
-  readonly role: ImageRole;
+  readonly role: LockRole;
   readonly image: string;
 }
 
@@ -101,9 +119,11 @@ function pullTask({ role, image }: ImageToPull): TaskSpec {
     name: role.replace(/[A-Z]/g, (capital) => `-${capital.toLowerCase()}`),
     image,
     imagePullTimeout: PULL_TIMEOUT,
-    // Override the entrypoint so that the image's program never starts. Every platform image has a shell.
-    entrypoint: ["/bin/sh", "-c"],
-    args: ["exit 0"],
+    // Override the entrypoint so that the image's program never starts. Every platform image has a shell. A service's
+    // image may have none, so it runs the init program that Docker mounts into the container.
+    ...(role.startsWith("svc-")
+      ? { init: true, entrypoint: ["/sbin/docker-init"], args: ["--version"] }
+      : { entrypoint: ["/bin/sh", "-c"], args: ["exit 0"] }),
     // The container exits immediately, but its memory limit must cover what runc needs to start it.
     resources: { cpuMhz: 20, memory: Size.mebibytes(32) },
     killSignal: "SIGTERM",

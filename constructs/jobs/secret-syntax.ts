@@ -30,8 +30,9 @@ export interface SecretSyntax {
 }
 
 /** Returns the template syntax of the environment's secret store. */
-export function secretSyntax({ vault, app }: Pick<Environment, "vault" | "app">): SecretSyntax {
-  return vault ? vaultSyntax(vault.kvMount, buildSecretCatalog({ app })) : variableSyntax(buildSecretCatalog({ app }));
+export function secretSyntax(env: Pick<Environment, "vault" | "app" | "services">): SecretSyntax {
+  const catalog = buildSecretCatalog(env);
+  return env.vault ? vaultSyntax(env.vault.kvMount, catalog) : variableSyntax(catalog);
 }
 
 /**

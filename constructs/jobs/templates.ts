@@ -1,5 +1,6 @@
 /** Nomad templates that render secrets and Nomad variables into a task's environment, using its workload identity. */
 import { createHash } from "node:crypto";
+import { parseSecretEntry } from "../../contracts/declared-services";
 import type { EnvSpec } from "../../contracts/env";
 import { type Secret, requireJobSecret, buildSecretCatalog } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
@@ -12,30 +13,29 @@ import { secretSyntax, vaultSyntax, type SecretSyntax } from "./secret-syntax";
  * Returns a template that renders secrets as environment variables. An optional field that is absent from the store is
  * omitted, because the app rejects empty values.
  * @param store the environment, whose `vault` setting selects the secret store, or the path of a Vault mount
+ * @param fields each `NAME`, or `VARIABLE:NAME`
  */
 export function secretEnvTemplate(
-  store: Pick<Environment, "vault" | "app"> | string,
+  store: Pick<Environment, "vault" | "app" | "services"> | string,
   job: JobName,
   fields: readonly string[],
   destination?: string,
 ): TemplateSpec {
   const syntax = typeof store === "string" ? vaultSyntax(store) : secretSyntax(store);
   const catalog = buildSecretCatalog(typeof store === "string" ? {} : store);
-  const byPath = new Map<string, Secret[]>();
-  for (const field of [...fields].sort()) {
+  const byPath = new Map<string, string[]>();
+  for (const { variable, field } of [...fields].sort().map(parseSecretEntry)) {
     const secret = requireJobSecret(job, field, catalog);
-    byPath.set(secret.path, [...(byPath.get(secret.path) ?? []), secret]);
+    byPath.set(secret.path, [...(byPath.get(secret.path) ?? []), envLine(syntax, variable, secret)]);
   }
-  const blocks = [...byPath].map(([path, secrets]) =>
-    syntax.block(path, `\n${secrets.map((secret) => envLine(syntax, secret)).join("\n")}\n`),
-  );
+  const blocks = [...byPath].map(([path, lines]) => syntax.block(path, `\n${lines.join("\n")}\n`));
   return { data: `${blocks.join("\n")}\n`, destination: destination ?? syntax.envFile, asEnv: true, perms: "0600" };
 }
 
-function envLine(syntax: SecretSyntax, { field, required }: Secret): string {
+function envLine(syntax: SecretSyntax, variable: string, { field, required }: Secret): string {
   // A missing required field must fail the render (ErrMissingKey), so that the app does not start without it.
-  if (required) return `${field}={{ ${syntax.required(field)} | toJSON }}`;
-  return `{{ if ${syntax.optional(field)} }}${field}={{ ${syntax.optional(field)} | toJSON }}{{ end }}`;
+  if (required) return `${variable}={{ ${syntax.required(field)} | toJSON }}`;
+  return `{{ if ${syntax.optional(field)} }}${variable}={{ ${syntax.optional(field)} | toJSON }}{{ end }}`;
 }
 
 /** Returns a template that renders the items of Nomad variables as environment variables. */

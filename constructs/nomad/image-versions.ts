@@ -3,14 +3,14 @@
  * deployed version.
  */
 import { TerraformOutput, type TerraformStack } from "cdktf";
-import { IMAGE_ROLES, IMAGE_VERSIONS_OUTPUT, type ImageLock } from "../../contracts/images";
+import { IMAGE_VERSIONS_OUTPUT, type ImageLock } from "../../contracts/images";
 import type { JobSpec } from "./spec";
 
 /** Records the image versions in a Terraform output. A job's Meta is not used, because changing it restarts the job. */
 export function recordImageVersions(stack: TerraformStack, jobs: readonly JobSpec[], lock: Partial<ImageLock>): void {
   const used = jobs.flatMap(({ group }) => group.tasks.map(({ image }) => image.split("@")[1]));
-  const versions = IMAGE_ROLES.flatMap((role) => {
-    const { digest, source } = lock[role] ?? {};
+  const versions = Object.values(lock).flatMap((image) => {
+    const { digest, source } = image ?? {};
     // Strip braces, so that Terraform cannot parse the version as a template.
     return digest && source && used.includes(digest) ? [[digest, source.replace(/[{}]/g, "")]] : [];
   });

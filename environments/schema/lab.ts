@@ -2,7 +2,6 @@
 import * as z from "zod";
 import { PINNED_IMAGES } from "../../contracts/versions";
 import { IMAGE_ROLES, METRICS_IMAGES, RUNTIME_IMAGE, type ImageRole } from "../../contracts/images";
-import { mapContainerServices } from "../../contracts/services";
 import { dnsLabel, portNumber, tailnetAddress, withExample } from "./fields";
 
 /** The only public host name that resolves in a lab. It points to the exchange double. */
@@ -29,7 +28,6 @@ const imageSourcesSchema = (example: string) =>
     >),
     runtime: officialImage(RUNTIME_IMAGE),
     ...metricsImages,
-    ...mapContainerServices((container) => officialImage(container)),
   });
 
 export const labSchema = z.strictObject({

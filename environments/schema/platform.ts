@@ -2,7 +2,7 @@
 import * as z from "zod";
 import { METRICS_IMAGES, RUNTIME_IMAGE } from "../../contracts/images";
 import { toExchangePairName } from "../../contracts/markets";
-import { mapContainerServices, DEFAULT_PORTS } from "../../contracts/services";
+import { DEFAULT_PORTS } from "../../contracts/services";
 import { backupSchema } from "./backup";
 import { count, duration, dnsLabel, machineName, nonEmpty, portNumber, size, withExample } from "./fields";
 import { gatewaySchema } from "./gateway";
@@ -63,7 +63,6 @@ export const imagesSchema = z.strictObject({
   runtime: repository(RUNTIME_IMAGE.image).prefault(RUNTIME_IMAGE.image),
   prometheus: repository(METRICS_IMAGES.prometheus.image).prefault(METRICS_IMAGES.prometheus.image),
   postgresExporter: repository(METRICS_IMAGES.postgresExporter.image).prefault(METRICS_IMAGES.postgresExporter.image),
-  ...mapContainerServices(({ image }) => repository(image).prefault(image)),
 });
 
 /** Tailnet ports. The app fixes `frontend`, `api` and `rlService`. */
@@ -98,7 +97,6 @@ export const resourcesSchema = z.strictObject({
   postgres: resources(1000, "2GiB"),
   objectstore: resources(500, "1GiB"),
   convex: resources(1000, "3GiB"),
-  ...mapContainerServices(({ cpuMhz, memory }) => resources(cpuMhz, memory).prefault({ cpuMhz, memory })),
 });
 
 /** Settings for deploying a new version of a job. */

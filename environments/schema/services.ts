@@ -1,17 +1,25 @@
 /** Schema of the `services` section, which declares the operator's own long-running services: docs/guides/extend.md. */
 import * as z from "zod";
 import { APP_IMAGE_ROLES } from "../../contracts/images";
+import { IMAGE_NAME_PATTERN } from "../../contracts/service-images";
 import { count, dnsLabel, nonEmpty, portNumber, size, withExample } from "./fields";
-import { envKeySchema, envVariablesSchema } from "./platform";
+import { envVariablesSchema } from "./platform";
 
 const containerPath = withExample(z.string().regex(/^\/./, "must be an absolute path in the container"), "/data");
 
+const secretEntry = z
+  .string()
+  .regex(/^([A-Z][A-Z0-9_]*:)?[A-Z][A-Z0-9_]*$/, "must be a name in upper case, or VARIABLE:NAME");
+
 const serviceSchema = z.strictObject({
-  /** Image and tag. `gvfx images resolve` pins its digest. If omitted, `appImage` applies. */
-  image: nonEmpty("redis:8").optional(),
+  /** Image, with a tag or digest. `gvfx images resolve` pins the tag. If omitted, `appImage` applies. */
+  image: withExample(
+    z.string().regex(IMAGE_NAME_PATTERN, "must be an image name in lower case, with a tag or digest"),
+    "redis:8",
+  ).optional(),
   /** The app image to run instead of `image`. Each release updates the service. If omitted, `image` applies. */
   appImage: withExample(z.enum(APP_IMAGE_ROLES), "backend").optional(),
-  /** Program and arguments, run without a shell. If omitted, the image's own. */
+  /** Program and arguments, passed to the image's entrypoint without a shell. If omitted, the image's own. */
   command: withExample(z.array(z.string()).min(1), ["redis-server", "--appendonly", "yes"]).optional(),
   /** TCP port in the container. If omitted, the service has no port and no Consul name. */
   port: portNumber(6379).optional(),
@@ -33,8 +41,11 @@ const serviceSchema = z.strictObject({
     ),
     "/data",
   ).optional(),
-  /** Secrets that the service receives as environment variables. If omitted, none. */
-  secrets: withExample(z.array(envKeySchema), ["REDIS_PASSWORD"]).optional(),
+  /**
+   * Secrets that the service receives as environment variables: the app's, or new ones. `VARIABLE:NAME` passes a secret
+   * under another name. If omitted, none.
+   */
+  secrets: withExample(z.array(secretEntry), ["REDIS_PASSWORD"]).optional(),
   /** Environment variables that are no secrets. If omitted, none. */
   settings: envVariablesSchema({ LOG_LEVEL: "debug" }).optional(),
   /** Number of allocations. */

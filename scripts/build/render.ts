@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { Command } from "commander";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { declaredJobs } from "../../constructs/jobs/declared";
+import { serviceJobs } from "../../constructs/jobs/service";
 import type { ImageLock } from "../../contracts/images";
 import { listDeployedJobNames } from "../../contracts/services";
 import type { ApiJob } from "../../constructs/nomad/api";
@@ -30,7 +31,7 @@ function renderJobs(environment: Environment, lock: ImageLock): ApiJob[] {
   return Object.values(JOB_BUILDERS)
     .map((build) => build(environment, lock))
     .filter(({ id }) => deployed.includes(id))
-    .concat(declaredJobs(environment, lock))
+    .concat(serviceJobs(environment, lock), declaredJobs(environment, lock))
     .map(renderJob);
 }
 

@@ -1,5 +1,5 @@
 /** Updates images.lock.json with a registry's digests, so that each deploy is a reviewable change of digests. */
-import { selectRuntimeImage, type ImageLock, type ImageRole, type LockedImage } from "../../contracts/images";
+import { selectRuntimeImage, type ImageLock, type LockedImage, type LockRole } from "../../contracts/images";
 import { readImageLock } from "../../environments/files";
 import type { Environment } from "../../environments/schema";
 import { replaceFile } from "./replace-file";
@@ -12,15 +12,15 @@ export function imageLockPath({ images }: Pick<Environment, "images">): string {
 }
 
 /** Returns the text of a lock file in which the given entries replace those of `lock`. */
-export function formatUpdatedImageLock(lock: ImageLock, entries: ReadonlyMap<ImageRole, LockedImage>): string {
+export function formatUpdatedImageLock(lock: ImageLock, entries: ReadonlyMap<LockRole, LockedImage>): string {
   // The `runtime` image defaults to the backend image. Pin it first, so that a backend update does not change it.
   const runtime = entries.has("backend") ? selectRuntimeImage(lock) : lock.runtime;
   return `${JSON.stringify({ ...lock, runtime, ...Object.fromEntries(entries) }, null, 2)}\n`;
 }
 
 /** Replaces the given entries in the image lock file. @returns the images (by role) whose digest changed */
-export function updateImageLock(file: string, entries: ReadonlyMap<ImageRole, LockedImage>): ImageRole[] {
+export function updateImageLock(file: string, entries: ReadonlyMap<LockRole, LockedImage>): LockRole[] {
   const before = readImageLock(file);
   replaceFile(file, formatUpdatedImageLock(before, entries));
-  return [...entries].flatMap(([role, { digest }]) => (before[role].digest === digest ? [] : [role]));
+  return [...entries].flatMap(([role, { digest }]) => (before[role]?.digest === digest ? [] : [role]));
 }

@@ -3,12 +3,15 @@ import {
   APP_IMAGE_ROLES,
   imageRolesOf,
   nodePlatform,
+  repositoryOfRole,
   TESTED_TAGS,
   type ImageLock,
   type ImageRole,
   type LockedImage,
+  type LockRole,
 } from "../../../contracts/images";
 import { ProblemError } from "../../../contracts/problem";
+import { listServiceImages } from "../../../contracts/service-images";
 import { readEnvironmentImageLock } from "../../../environments/files";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
@@ -29,6 +32,29 @@ export function selectImageTagToPin(role: ImageRole, lock: ImageLock): string | 
   return lock[role].source?.trim().split(/\s+/).at(-1) || tested[role];
 }
 
+export interface UsedImage {
+  readonly role: LockRole;
+  readonly repository: string;
+  readonly pin: LockedImage;
+  /** The tag to resolve while there is no digest. Undefined if the image has yet to be built. */
+  readonly tag: string | undefined;
+  /** The `image` of a block in `services`, which its lock entry records. */
+  readonly name?: string;
+}
+
+/** Returns the images that an environment uses: the platform's, then those of its `services`. */
+export function listUsedImages(env: Environment, lock: ImageLock): UsedImage[] {
+  return [
+    ...imageRolesOf(env).map((role) => ({
+      role,
+      repository: repositoryOfRole(env.images, role, lock[role]),
+      pin: lock[role],
+      tag: selectImageTagToPin(role, lock),
+    })),
+    ...listServiceImages(env, lock),
+  ];
+}
+
 /** Returns whether one of the app's images has neither a digest nor a tag in the lock file. */
 export function lacksAppImages(lock: ImageLock): boolean {
   return APP_IMAGE_ROLES.some((role) => !lock[role].digest && !selectImageTagToPin(role, lock));
@@ -45,29 +71,27 @@ export function formatImageBuildCommands(gvfx: string): string {
  * @throws ProblemError that lists every image that cannot be pinned; in that case none is pinned
  */
 export async function pinMissingImages(env: Environment, openRegistry: RegistryClientFactory): Promise<string[]> {
-  const lock = readEnvironmentImageLock(env);
-  const roles = imageRolesOf(env).filter((role) => lock[role].digest === null);
-  if (roles.length === 0) return [];
-  const name = (role: ImageRole): string => `${env.images[role]}:${selectImageTagToPin(role, lock)}`;
-  const pins = new Map<ImageRole, LockedImage>();
-  const failures = new Map<ImageRole, string>();
-  const resolve = async (role: ImageRole): Promise<void> => {
-    const { host, repository } = parseImageLocation(env.images[role]);
-    const [registry, tag] = [openRegistry(host), selectImageTagToPin(role, lock)];
+  const unpinned = listUsedImages(env, readEnvironmentImageLock(env)).filter(({ pin }) => pin.digest === null);
+  if (unpinned.length === 0) return [];
+  const pins = new Map<LockRole, LockedImage>();
+  const failures = new Map<LockRole, string>();
+  const resolve = async ({ role, repository: image, tag, name }: UsedImage): Promise<void> => {
+    const { host, repository } = parseImageLocation(image);
+    const registry = openRegistry(host);
     if (tag === undefined) throw new Error("no commit of the app has been built and pinned");
     const digest = await registry.digest(repository, tag);
-    if (digest === undefined) throw new Error(`${name(role)} is not in its registry`);
+    if (digest === undefined) throw new Error(`${image}:${tag} is not in its registry`);
     requireImageForNodeArchitecture(
-      name(role),
+      `${image}:${tag}`,
       (await registry.platforms(repository, digest))?.keys(),
       nodePlatform(env),
     );
-    pins.set(role, { digest, source: tag });
+    pins.set(role, { digest, source: name ?? tag });
   };
   await Promise.all(
-    roles.map((role) => resolve(role).catch((error: Error) => failures.set(role, error.message.split("\n")[0]))),
+    unpinned.map((it) => resolve(it).catch((error: Error) => failures.set(it.role, error.message.split("\n")[0]))),
   );
-  const failed = roles.filter((role) => failures.has(role));
+  const failed = unpinned.map(({ role }) => role).filter((role) => failures.has(role));
   if (failed.length > 0) {
     const gvfx = gvfxInvocation(env.name);
     throw new ProblemError(
@@ -78,9 +102,14 @@ export async function pinMissingImages(env: Environment, openRegistry: RegistryC
         ...failed.map((role) => `  ${role}: ${failures.get(role)}`),
         `Fix: for the app's images, ${formatImageBuildCommands(gvfx)}`,
         `For another tag: ${gvfx} images resolve ROLE=TAG`,
+        ...(failed.some((role) => role.startsWith("svc-"))
+          ? [
+              `For a service: ${env.lab ? `${gvfx} lab up copies its image to the lab` : "correct the image of its block"}`,
+            ]
+          : []),
       ].join("\n"),
     );
   }
   updateImageLock(imageLockPath(env), pins);
-  return roles.map((role) => `${name(role)} is ${pins.get(role)!.digest}`);
+  return unpinned.map(({ role, repository, tag }) => `${repository}:${tag} is ${pins.get(role)!.digest}`);
 }

@@ -12,8 +12,8 @@ import {
   type AppImageRole,
   type ImageRole,
   type LockedImage,
+  type LockRole,
 } from "../../../contracts/images";
-import { CONTAINER_KEYS, getContainerSpec } from "../../../contracts/services";
 import { readEnvironmentImageLock, readImageLock } from "../../../environments/files";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
@@ -28,6 +28,7 @@ import { addBuildOptions, listBuildArguments, localImageName, runImageBuild, typ
 import { requireImageForNodeArchitecture } from "./platform";
 import { pushBuiltImages, pushImage, type PushOptions } from "./push";
 import { parseImageLocation } from "./reference";
+import { findImageTarget, listImagesToResolve } from "./targets";
 import { deriveImageTagFromCommit, findBuiltImage } from "./revision";
 import { keepDigestsOfUnchangedImages } from "./unchanged";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
@@ -78,13 +79,13 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
       .option("--allow-dirty", "accept uncommitted changes, and mark them in the tag", false);
 
   /** Writes the digests to the lock file, and prints them with the next step. */
-  const pin = ({ env, write }: CommandContext, entries: ReadonlyMap<ImageRole, LockedImage>): void => {
+  const pin = ({ env, write }: CommandContext, entries: ReadonlyMap<LockRole, LockedImage>): void => {
     const file = imageLockPath(env);
     const hadPostgres = readImageLock(file).postgres.digest !== null;
     const changed = updateImageLock(file, entries);
     const pinned = [...entries].map(([role, { digest, source }]) => [
       role,
-      `${env.images[role]}@${digest}`,
+      `${findImageTarget(env, role).repository}@${digest}`,
       `(${source})${changed.includes(role) ? "" : ", unchanged"}`,
     ]);
     write(formatTable(pinned).join("\n"));
@@ -143,17 +144,21 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
 
   declareModes(command.command("resolve"), "reads")
     .description("pin a tag's current digest")
-    .argument("<role=tag...>", `for example postgres=17-bookworm; roles: ${IMAGE_ROLES.join(", ")}`)
+    .argument(
+      "[role=tag...]",
+      `for example postgres=17-bookworm, or the name of a service (default: each unpinned service); roles: ${IMAGE_ROLES.join(", ")}`,
+    )
     .action(
       run(async (task, given: readonly string[]) => {
         const { env, connection } = task;
-        const wanted = given.map((text) => parseRoleAndTag(text));
+        const wanted = listImagesToResolve(env, given);
+        if (wanted.length === 0) return task.write("every service's image is pinned; name one to pin its tag again");
         const found = await Promise.all(
-          wanted.map(async ({ role, tag }) => {
-            const { host, repository } = parseImageLocation(env.images[role]);
+          wanted.map(async (image) => {
+            const { host, repository } = parseImageLocation(image.repository);
             const client = registry(connection, host);
-            const digest = await client.digest(repository, tag);
-            return { role, tag, digest, platforms: digest ? await client.platforms(repository, digest) : undefined };
+            const digest = await client.digest(repository, image.tag);
+            return { ...image, digest, platforms: digest ? await client.platforms(repository, digest) : undefined };
           }),
         ).catch((error: Error) => {
           throw new Error(
@@ -164,37 +169,40 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
         const missing = found.filter(({ digest }) => digest === undefined);
         if (missing.length > 0)
           throw new Error(
-            `these images are not in the registry, so nothing was pinned: ${missing.map(({ role, tag }) => `${env.images[role]}:${tag}`).join(", ")}`,
+            `these images are not in the registry, so nothing was pinned: ${missing.map(({ repository, tag }) => `${repository}:${tag}`).join(", ")}`,
           );
-        for (const { role, tag, platforms } of found)
-          requireImageForNodeArchitecture(`${env.images[role]}:${tag}`, platforms?.keys(), nodePlatform(env));
-        pin(task, new Map(found.map(({ role, tag, digest }) => [role, { digest: digest!, source: tag }])));
+        for (const { repository, tag, platforms } of found)
+          requireImageForNodeArchitecture(`${repository}:${tag}`, platforms?.keys(), nodePlatform(env));
+        pin(
+          task,
+          new Map(found.map(({ role, tag, name, digest }) => [role, { digest: digest!, source: name ?? tag }])),
+        );
       }),
     );
 
   declareModes(command.command("mirror"), "writes")
     .description("copy a third-party image to your registry by digest, and pin it")
-    .addOption(new Option("--role <role>", "the image's role").choices(IMAGE_ROLES).makeOptionMandatory())
+    .requiredOption("--role <role>", `the name of a service, or the image's role: ${IMAGE_ROLES.join(", ")}`)
     .requiredOption("--from <image@digest>", "for example ghcr.io/get-convex/convex-backend@sha256:…")
     .addHelpText(
       "after",
-      "\nFirst set images.<role> of the environment to a repository of your registry. " +
+      "\nFirst set images.<role> of the environment, or the service's image, to a repository of your registry. " +
         "Only the nodes' platform is copied:\n" +
         "the copy of a multi-platform image has its own digest, which is pinned.",
     )
     .action(
-      run(async (task, { role, from }: { readonly role: ImageRole; readonly from: string }) => {
+      run(async (task, { role: given, from }: { readonly role: string; readonly from: string }) => {
         const { env } = task;
+        const { role, repository: target, field, name } = findImageTarget(env, given);
         const [, origin, digest] = /^(.+)@(sha256:[0-9a-f]{64})$/.exec(from) ?? [];
         if (!origin)
           throw new Error(
             `"${from}" names no digest, and a tag can move to another image; write for example postgres@sha256:… (gvfx images resolve prints it)`,
           );
-        const target = env.images[role];
         if (origin === target)
           throw new Error(
             `${target} is both the source and the target of the copy; ` +
-              `set images.${role} of the environment to a repository of your own registry (${env.images.registry.host}) first`,
+              `set ${field} of the environment to a repository of your own registry (${env.images.registry.host}) first`,
           );
         const platform = nodePlatform(env);
         const home = parseImageLocation(origin);
@@ -215,20 +223,10 @@ export function imagesCommand(environment: () => Environment, io: ImagesCommandD
           if (status !== 0) throw new Error(`docker ${args[0]} of ${from} failed: ${stderr.trim().split("\n").at(-1)}`);
         }
         const pushed = await pushImage(reference, push(task));
-        pin(task, new Map([[role, { digest: pushed.digest, source: `copy of ${from}` }]]));
+        pin(task, new Map([[role, { digest: pushed.digest, source: `${name ? `${name} ` : ""}copy of ${from}` }]]));
       }),
     );
   return command;
-}
-
-function parseRoleAndTag(text: string): { readonly role: ImageRole; readonly tag: string } {
-  const container = CONTAINER_KEYS.find((key) => key === text);
-  const [role, tag = container && getContainerSpec(container).tag, ...rest] = text.split("=");
-  if (!tag || rest.length > 0)
-    throw new Error(`"${text}" is not in the form role=tag; write for example postgres=17-bookworm`);
-  if (!(IMAGE_ROLES as readonly string[]).includes(role))
-    throw new Error(`unknown image role ${role}; roles: ${IMAGE_ROLES.join(", ")}`);
-  return { role: role as ImageRole, tag };
 }
 
 export function createOperatorRegistryClient(connection: Connection, host: string): RegistryClient {

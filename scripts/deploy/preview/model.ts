@@ -1,5 +1,6 @@
 /** Builds the model of what would be deployed, from which both the terminal preview and the HTML page are rendered. */
 import { declaredJobs } from "../../../constructs/jobs/declared";
+import { serviceJobs } from "../../../constructs/jobs/service";
 import type { ImageLock } from "../../../contracts/images";
 import { JOB_KEYS } from "../../../contracts/services";
 import { RESOURCE_RULES } from "../../../constructs/guardrails/guardrails";
@@ -47,7 +48,11 @@ export function buildPlatformModel(
   stacks: Readonly<Record<string, SynthesizedStack>>,
 ): PlatformModel {
   const specs = buildAllJobSpecs(environment, lock);
-  const deployed = [...SORTED_JOB_KEYS.map((key) => specs[key]), ...declaredJobs(environment, lock)].flatMap((spec) => {
+  const deployed = [
+    ...SORTED_JOB_KEYS.map((key) => specs[key]),
+    ...serviceJobs(environment, lock),
+    ...declaredJobs(environment, lock),
+  ].flatMap((spec) => {
     const stack = findStackOfJob(spec.id, stacks);
     return stack ? [{ spec, stack }] : [];
   });

@@ -1,17 +1,11 @@
 /** The preview's model of the images: whether each is pinned, and which jobs run it. */
-import {
-  imageOfRole,
-  imageRolesOf,
-  repositoryOfRole,
-  type ImageLock,
-  type ImageRole,
-} from "../../../../contracts/images";
+import { imageOfRole, imageReference, type ImageLock, type LockRole } from "../../../../contracts/images";
 import type { JobSpec } from "../../../../constructs/nomad/spec";
 import type { Environment } from "../../../../environments/schema";
-import { selectImageTagToPin } from "../../first-deploy/pin-images";
+import { listUsedImages } from "../../first-deploy/pin-images";
 
 export interface ImageModel {
-  readonly role: ImageRole;
+  readonly role: LockRole;
   readonly repository: string;
   /** The pinned digest, or null. An environment that requires digests refuses to deploy an unpinned image. */
   readonly digest: string | null;
@@ -23,14 +17,9 @@ export interface ImageModel {
 }
 
 export function buildImageModels(env: Environment, lock: ImageLock, specs: readonly JobSpec[]): ImageModel[] {
-  return imageRolesOf(env).map((role) => ({
-    role,
-    repository: repositoryOfRole(env.images, role, lock[role]),
-    digest: lock[role].digest,
-    source: lock[role].source,
-    tag: selectImageTagToPin(role, lock) ?? null,
-    jobs: specs
-      .filter((spec) => spec.group.tasks.some((task) => task.image === imageOfRole(env.images, lock, role)))
-      .map((spec) => spec.id),
-  }));
+  return listUsedImages(env, lock).map(({ role, repository, pin, tag }) => {
+    const image = role === "runtime" ? imageOfRole(env.images, lock, role) : imageReference(repository, pin);
+    const jobs = specs.filter((spec) => spec.group.tasks.some((task) => task.image === image)).map((spec) => spec.id);
+    return { role, repository, digest: pin.digest, source: pin.source, tag: tag ?? null, jobs };
+  });
 }

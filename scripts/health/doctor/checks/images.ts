@@ -2,16 +2,14 @@
 import {
   APP_IMAGE_ROLES,
   RUNTIME_IMAGE,
-  imageRolesOf,
   nodePlatform,
-  repositoryOfRole,
   MINIO_FORK_IMAGE,
-  type ImageRole,
+  type LockRole,
 } from "../../../../contracts/images";
 import { readEnvironmentImageLock } from "../../../../environments/files";
 import type { Environment } from "../../../../environments/schema";
 import { gvfxInvocation } from "../../../command/invocation";
-import { formatImageBuildCommands, selectImageTagToPin } from "../../../deploy/first-deploy/pin-images";
+import { formatImageBuildCommands, listUsedImages } from "../../../deploy/first-deploy/pin-images";
 import { parseImageLocation } from "../../../deploy/images/reference";
 import { UnexpectedResponse } from "../../../systems/http";
 import { canonicalRegistryName } from "../../../systems/registry";
@@ -22,7 +20,7 @@ import type { DoctorContext } from "../context";
 import { checkService } from "../../../systems/service-check";
 import { REGISTRY_CREDENTIALS_HINT, missingRegistryLoginResult } from "./registry";
 
-const BUILT_FROM_APP: readonly ImageRole[] = APP_IMAGE_ROLES;
+const BUILT_FROM_APP: readonly LockRole[] = APP_IMAGE_ROLES;
 
 export function imageChecks(env: Environment): DoctorCheck[] {
   let lock: ReturnType<typeof readEnvironmentImageLock>;
@@ -40,11 +38,10 @@ export function imageChecks(env: Environment): DoctorCheck[] {
       },
     ];
   }
-  return imageRolesOf(env).map((role) => {
-    const image = repositoryOfRole(env.images, role, lock[role]);
+  return listUsedImages(env, lock).map(({ role, repository: image, pin, tag }) => {
     const { host } = parseImageLocation(image);
     const service = { name: host, address: `https://${host}`, public: true, checkCommand: `docker pull ${image}` };
-    const reference = lock[role].digest ?? selectImageTagToPin(role, lock);
+    const reference = pin.digest ?? tag;
     return {
       id: `images.${role}`,
       target: "Images",
@@ -68,7 +65,7 @@ export function imageChecks(env: Environment): DoctorCheck[] {
  */
 async function checkImage(
   context: DoctorContext,
-  role: ImageRole,
+  role: LockRole,
   image: string,
   reference: string,
 ): Promise<CheckOutcome> {
@@ -98,9 +95,11 @@ function needsLogin({ images: { registry } }: Environment, host: string): boolea
   return host === canonicalRegistryName(registry.host) && registry.credentials.delivery !== "none";
 }
 
-function suggestFix({ name }: Environment, role: ImageRole, image: string): string {
+function suggestFix({ name }: Environment, role: LockRole, image: string): string {
   const images = `${gvfxInvocation(name)} images`;
   if (BUILT_FROM_APP.includes(role)) return formatImageBuildCommands(gvfxInvocation(name));
+  if (role.startsWith("svc-"))
+    return `check services.${role.slice("svc-".length)}.image, then: ${images} resolve ${role}`;
   if (role === "runtime") return `${images} resolve runtime=${RUNTIME_IMAGE.tag}`;
   if (/^((docker|quay)\.io\/)?minio\//.test(image))
     return `MinIO withdrew its images. Set images.${role} to "${MINIO_FORK_IMAGE.image}", then: ${images} resolve ${role}=${MINIO_FORK_IMAGE.tag}`;
