@@ -67,7 +67,7 @@ export function describeConfigurationChanges(changed: ChangedStack): StackPlanDe
 }
 
 /** JSON replacer that drops cdktf's metadata, and the locals and preconditions that guard unpinned images. */
-function omitNoise(key: string, value: unknown): unknown {
+export function omitNoise(key: string, value: unknown): unknown {
   if (key.includes(UNPINNED_IMAGES_LOCAL)) return undefined;
   if (key !== "precondition" || !Array.isArray(value)) return omitCdktfMetadata(key, value);
   const others = value.filter((check) => !JSON.stringify(check).includes(UNPINNED_IMAGES_LOCAL));
