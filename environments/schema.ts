@@ -20,6 +20,7 @@ import { gatewaySchema } from "./schema/gateway";
 import { labSchema } from "./schema/lab";
 import { leaseSchema } from "./schema/lease";
 import { alertsSchema, terraformBackendSchema, cutoverSchema, legacyHostSchema } from "./schema/operations";
+import { patchesSchema, waiversSchema } from "./schema/patches";
 import {
   binanceSchema,
   dataPlaneSchema,
@@ -132,6 +133,10 @@ export const environmentSchema = z.strictObject({
   app: appSchema.optional(),
   /** Your own long-running services, by name. Each runs as `gvfx-svc-NAME`. If omitted, none. */
   services: servicesSchema.optional(),
+  /** Changes to generated jobs, by job ID: a merge patch of the job in Nomad's API form. If omitted, none. */
+  patches: patchesSchema.optional(),
+  /** The guardrails that a job may break. If omitted, none. */
+  waivers: waiversSchema.optional(),
   dataPlane: dataPlaneSchema,
   /** Enables Prometheus, the metrics page and metric alerts. If omitted, no metrics are collected. */
   metrics: metricsSchema.optional(),

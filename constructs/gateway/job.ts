@@ -13,6 +13,7 @@ import {
   updatePolicy,
 } from "../jobs/policies";
 import { TCP_SETTINGS } from "../jobs/tcp-settings";
+import { jobIdentity } from "../nomad/identity";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { Probe, type JobSpec } from "../nomad/spec";
 import { GATEWAY_HEALTH_PATH, haproxyConfig } from "./haproxy";
@@ -32,10 +33,7 @@ export function gatewayJob(env: Environment, lock: ImageLock): JobSpec {
     ["rl-service", DEFAULT_PORTS.rlService, env.ports.rlService],
   ];
   return {
-    id: JOBS.gateway,
-    region: env.nomad.region,
-    datacenter: env.nomad.datacenter,
-    namespace: env.nomad.namespace,
+    ...jobIdentity(env, JOBS.gateway),
     priority: PRIORITY.gateway,
     rationale: `kill timeout ${Math.round(drain.seconds / 60)} min: draining lasts as long as the longest call; one node at a time, so one gateway always answers`,
     group: {

@@ -12,6 +12,7 @@ import {
 import type { Duration, Port, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { browserPolicy } from "../gateway/origins";
+import { jobIdentity } from "../nomad/identity";
 import { NODE_TAILNET_ADDRESS, onAppNodes, onNode } from "../nomad/placement";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
 import { appEnvironment } from "./app-environment";
@@ -136,10 +137,7 @@ function replicatedServiceJob(env: Environment, lock: ImageLock, s: ReplicatedSe
     init: true,
   };
   return {
-    id: job,
-    region: env.nomad.region,
-    datacenter: env.nomad.datacenter,
-    namespace: env.nomad.namespace,
+    ...jobIdentity(env, job),
     priority: PRIORITY.app,
     rationale: s.rationale,
     contentHashes: { variables: variablesHash(variables) },

@@ -4,6 +4,7 @@ import { BACKEND_JOB_DB_POOL_SIZE } from "../../contracts/postgres";
 import type { JobName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
+import { jobIdentity } from "../nomad/identity";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import type { JobSpec, PeriodicGroup, SingletonGroup, TaskSpec } from "../nomad/spec";
 import { selectEgressNetwork } from "./app";
@@ -54,10 +55,7 @@ export function backendJob(
     }),
   );
   return {
-    id,
-    region: env.nomad.region,
-    datacenter: env.nomad.datacenter,
-    namespace: env.nomad.namespace,
+    ...jobIdentity(env, id),
     priority: group.kind === "periodic" ? PRIORITY.backup : PRIORITY.app,
     rationale,
     group: {

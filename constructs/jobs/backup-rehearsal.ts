@@ -14,6 +14,7 @@ import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
 import type { Environment } from "../../environments/schema";
 import type { RestoreRehearsalSettings } from "../../runtime/backup/rehearsal-report";
+import { jobIdentity } from "../nomad/identity";
 import { NODE_TAILNET_ADDRESS, notOnNode, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec } from "../nomad/spec";
@@ -54,10 +55,7 @@ const SCRIPT_ENV = { STEP_SECONDS: String(STEP_TIMEOUT.seconds), RESERVE_MIB: St
 
 export function backupRehearsalJob(env: Environment, lock: ImageLock): JobSpec {
   return {
-    id: JOBS.backupRehearsal,
-    region: env.nomad.region,
-    datacenter: env.nomad.datacenter,
-    namespace: env.nomad.namespace,
+    ...jobIdentity(env, JOBS.backupRehearsal),
     priority: PRIORITY.backup,
     rationale:
       `every ${INTERVAL}: rehearses one repository, if that is due; ` +

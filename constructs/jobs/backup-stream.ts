@@ -15,6 +15,7 @@ import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
 import { getBackupNode, type Environment } from "../../environments/schema";
 import type { DiskRecorderSettings } from "../../runtime/backup/disk-recorder";
 import type { MirrorSettings } from "../../runtime/backup/mirror-settings";
+import { jobIdentity } from "../nomad/identity";
 import { NODE_TAILNET_ADDRESS, notOnNode, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec } from "../nomad/spec";
@@ -32,10 +33,7 @@ const MAX_REPLICATION_TIMEOUT = Duration.seconds(10);
 
 export function backupStreamJob(env: Environment, lock: ImageLock): JobSpec {
   return {
-    id: JOBS.backupStream,
-    region: env.nomad.region,
-    datacenter: env.nomad.datacenter,
-    namespace: env.nomad.namespace,
+    ...jobIdentity(env, JOBS.backupStream),
     priority: PRIORITY.backup,
     rationale:
       `timeout ${replicationTimeoutSeconds(env)} s: Postgres' shutdown waits this long for a frozen receiver; ` +

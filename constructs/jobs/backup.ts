@@ -14,6 +14,7 @@ import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
 import { readText } from "../../contracts/text-file";
 import { getBackupNode, type Environment } from "../../environments/schema";
 import type { ClusterSnapshotPermission } from "../../runtime/backup/run";
+import { jobIdentity } from "../nomad/identity";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec, TemplateSpec } from "../nomad/spec";
@@ -57,10 +58,7 @@ export const REPORT_TASK_LIFECYCLE = { hook: "prestart", sidecar: true, killTime
 export function backupJob(env: Environment, lock: ImageLock): JobSpec {
   const { backup } = env.dataPlane;
   return {
-    id: JOBS.backup,
-    region: env.nomad.region,
-    datacenter: env.nomad.datacenter,
-    namespace: env.nomad.namespace,
+    ...jobIdentity(env, JOBS.backup),
     priority: PRIORITY.backup,
     rationale:
       `every ${backup.interval}: the RPO when both app nodes are lost; no overlapping runs: ` +

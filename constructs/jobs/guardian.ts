@@ -10,6 +10,7 @@ import { Duration, Size } from "../../contracts/units";
 import { GUARDIAN_LEDGER_PATH_PREFIX } from "../../contracts/variables";
 import type { Environment } from "../../environments/schema";
 import { browserPolicy } from "../gateway/origins";
+import { jobIdentity } from "../nomad/identity";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import { Probe, type JobSpec } from "../nomad/spec";
@@ -47,10 +48,7 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
     ledger: GUARDIAN_LEDGER_PATH_PREFIX,
   });
   return {
-    id: JOBS.guardian,
-    region: env.nomad.region,
-    datacenter: env.nomad.datacenter,
-    namespace,
+    ...jobIdentity(env, JOBS.guardian),
     // Use the gateway's priority, so that the guardian does not wait for capacity behind the services that it monitors.
     priority: PRIORITY.gateway,
     rationale:

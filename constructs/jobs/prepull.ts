@@ -22,6 +22,7 @@ import { JOBS } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import type { ApiJob } from "../nomad/api";
+import { jobIdentity } from "../nomad/identity";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { renderJob } from "../nomad/render";
 import type { JobSpec, TaskSpec } from "../nomad/spec";
@@ -49,10 +50,7 @@ export function imagePrepullJob(env: Environment, lock: ImageLock): JobSpec {
   const [first, ...others] = distinctImages(env, lock);
   const interval = env.lab ? LAB_PREPULL_INTERVAL : PREPULL_INTERVAL;
   return {
-    id: JOBS.images,
-    region: env.nomad.region,
-    datacenter: env.nomad.datacenter,
-    namespace: env.nomad.namespace,
+    ...jobIdentity(env, JOBS.images),
     priority: PRIORITY.images,
     rationale:
       `every ${interval}: how long a new image may be on one node only; ${PULL_TIMEOUT} for a pull: ` +
@@ -78,8 +76,13 @@ const RELEASE_PULL_TIMEOUT = Duration.hours(5);
 export function buildReleaseImagePullJob(env: Environment, id: string, images: readonly ImageToPull[]): ApiJob {
   const job = imagePrepullJob(env, UNPINNED_IMAGES);
   const [first, ...others] = images.map((image) => ({ ...pullTask(image), imagePullTimeout: RELEASE_PULL_TIMEOUT }));
+  // This job has only some of the groups that a patch of the periodic job may name.
+  const groups = Object.entries(job.patch?.TaskGroups ?? {}).filter(([group]) =>
+    [first, ...others].some(({ name }) => name === group),
+  );
   const { Periodic: _, ...once } = renderJob({
     ...job,
+    patch: job.patch && { ...job.patch, TaskGroups: Object.fromEntries(groups) },
     rationale: "pulls the images of a release before its deploy",
     group: { ...job.group, restart: { ...job.group.restart, delay: Duration.seconds(5) }, tasks: [first, ...others] },
   });

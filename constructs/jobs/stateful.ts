@@ -2,6 +2,7 @@
 import type { JobName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
+import { jobIdentity } from "../nomad/identity";
 import { notOnWitness, onNode } from "../nomad/placement";
 import type { JobSpec, PortSpec, ServiceSpec, SingletonGroup, TaskSpec } from "../nomad/spec";
 import {
@@ -36,10 +37,7 @@ interface StatefulJob {
 /** Builds a singleton job that is pinned to the data node. */
 export function buildDataNodeJob(env: Environment, job: StatefulJob): JobSpec {
   return {
-    id: job.id,
-    region: env.nomad.region,
-    datacenter: env.nomad.datacenter,
-    namespace: env.nomad.namespace,
+    ...jobIdentity(env, job.id),
     priority: PRIORITY.dataPlane,
     rationale: job.rationale,
     group: {

@@ -4,6 +4,7 @@ import { FEED_DEFINITIONS } from "../../contracts/markets";
 import { JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
+import { jobIdentity } from "../nomad/identity";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import type { JobSpec, TaskSpec } from "../nomad/spec";
 import { loadShellScript } from "../shell-script";
@@ -23,10 +24,7 @@ const TRIMMED_FEEDS = [
 
 export function buildMarketDataTrimJob(env: Environment, lock: ImageLock): JobSpec {
   return {
-    id: JOBS.trim,
-    region: env.nomad.region,
-    datacenter: env.nomad.datacenter,
-    namespace: env.nomad.namespace,
+    ...jobIdentity(env, JOBS.trim),
     priority: PRIORITY.backup,
     rationale: `every ${INTERVAL}: a run reads the whole tables; kill timeout 5 s: every batch commits`,
     group: {

@@ -6,6 +6,7 @@ import { workerKillTimeout } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { readNumericWorkerSetting } from "../../environments/worker-tuning";
+import { jobIdentity } from "../nomad/identity";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { Probe, type JobSpec } from "../nomad/spec";
 import { appEnv, splitCommandAndArgs, selectEgressNetwork } from "./app";
@@ -37,10 +38,7 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
   const app = appEnv(env, JOBS.worker, variables);
   const killTimeout = workerKillTimeout(env.lease);
   return {
-    id: JOBS.worker,
-    region: env.nomad.region,
-    datacenter: env.nomad.datacenter,
-    namespace: env.nomad.namespace,
+    ...jobIdentity(env, JOBS.worker),
     // The worker is placed first when a node is lost and capacity is short. Preemption is disabled cluster-wide,
     // because Nomad replaces a preempted worker without waiting for it to stop.
     priority: PRIORITY.worker,

@@ -18,6 +18,7 @@ import {
 import { appDatabaseTemplate } from "../jobs/postgres";
 import { buildTaskVaultSettings } from "../jobs/secret-syntax";
 import { statefulHealthyDeadline } from "../jobs/stateful";
+import { jobIdentity } from "../nomad/identity";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import { Probe, type JobSpec, type TaskSpec, type TemplateSpec } from "../nomad/spec";
@@ -38,10 +39,7 @@ const RETENTION_SIZE = "2500MB";
 
 export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
   return {
-    id: JOBS.metrics,
-    region: env.nomad.region,
-    datacenter: env.nomad.datacenter,
-    namespace: env.nomad.namespace,
+    ...jobIdentity(env, JOBS.metrics),
     priority: PRIORITY.backup,
     rationale:
       "avoids the data node, so that it can record that node's failure; its history is stored on its own node and is lost with it",

@@ -3,6 +3,7 @@ import { HOST_NETWORK } from "../../contracts/services";
 import { convertIntervalToCron } from "../../contracts/schedule";
 import type { Duration } from "../../contracts/units";
 import type { ApiGroup, ApiJob, ApiPort, ApiService, ApiTask, ApiTemplate } from "./api";
+import { applyPatch } from "./patch";
 import {
   type DisconnectPolicy,
   type GroupSpec,
@@ -16,8 +17,9 @@ import {
   type TemplateSpec,
 } from "./spec";
 
+/** Returns the job that Nomad receives, with the environment's patch applied. */
 export function renderJob(job: JobSpec): ApiJob {
-  return {
+  const rendered: ApiJob = {
     ID: job.id,
     Name: job.id,
     ...jobType(job.group),
@@ -28,6 +30,7 @@ export function renderJob(job: JobSpec): ApiJob {
     Meta: { rationale: job.rationale, ...job.contentHashes },
     TaskGroups: expandParallelGroup(job.group).map(renderGroup),
   };
+  return job.patch ? applyPatch(rendered, job.patch) : rendered;
 }
 
 function jobType(group: GroupSpec): Pick<ApiJob, "Type" | "Periodic"> {

@@ -5,6 +5,7 @@
  */
 import type { Duration, Port, Size } from "../../contracts/units";
 import type { JobName } from "../../contracts/services";
+import type { JobPatch } from "../../environments/schema/patches";
 
 export interface JobSpec {
   readonly id: JobName;
@@ -18,6 +19,8 @@ export interface JobSpec {
   /** Hashes of the data that the job reads at run time, so that changing the data redeploys the job. */
   readonly contentHashes?: Readonly<Record<string, string>>;
   readonly group: GroupSpec;
+  /** The environment's changes to the job. Only the result of `renderJob` has them applied. @default none */
+  readonly patch?: JobPatch;
 }
 
 interface GroupBase {

@@ -112,6 +112,7 @@ const UNIT_WORD: readonly TextRule[] = [
  */
 const RULES_BY_PATH: readonly (readonly [path: RegExp, readonly TextRule[]])[] = [
   [/^tuning\.|^app\.jobs\.[^.]+\.(command|tuning)\b/, ESCAPED],
+  [/^patches\.|^waivers\[/, ESCAPED],
   // These fields are embedded as JSON in the Nomad templates of the guardian and backup jobs.
   [/^alerts\.|^dataPlane\.backup\.(deadManUrl|.*\.reason)$/, JOB_FILE],
   // Only the gvfx CLI reads these fields, so they need no rules for Terraform or Nomad.
