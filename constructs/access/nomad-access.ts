@@ -34,6 +34,8 @@ export interface NomadAccessProps {
   readonly secretVariables?: boolean;
   /** The environment's secret catalog. @default the built-in catalog (SECRETS) */
   readonly secrets?: readonly Secret[];
+  /** The host volumes that jobs may mount. @default the platform's own */
+  readonly hostVolumes?: readonly string[];
   /** Resources that must exist before Nomad's API is usable: the ACL bootstrap. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
@@ -43,12 +45,15 @@ interface Role {
    * Builds the role's ACL rules.
    * @param secrets paths of the Nomad variables that hold secrets
    */
-  readonly rules: (namespace: string, secrets: readonly string[]) => NomadRules;
+  readonly rules: (namespace: string, secrets: readonly string[], volumes?: readonly string[]) => NomadRules;
   readonly description: string;
 }
 
 const ROLES: Readonly<Record<NomadAclRoleKind, Role>> = {
-  deployer: { rules: deployerRules, description: "Deploys jobs, their host volumes and variables" },
+  deployer: {
+    rules: (namespace, _, volumes) => deployerRules(namespace, volumes),
+    description: "Deploys jobs, their host volumes and variables",
+  },
   operator: { rules: operatorRules, description: "Day two: deploys, drains, reads logs, restarts, takes snapshots" },
   reader: { rules: readerRules, description: "Reads and plans; submits nothing" },
   guardian: { rules: guardianRules, description: "Watches a cutover and writes its ledger" },
@@ -109,7 +114,7 @@ export class NomadAccess extends Construct {
     new AclPolicy(this, "ledger-guardian", {
       name: `${props.namespace}-ledger-guardian`,
       description: `Ledger entries of ${JOBS.guardian}, and evaluations of system jobs`,
-      rulesHcl: nomadPolicyText(guardianJobRules(props.namespace)),
+      rulesHcl: nomadPolicyText(guardianJobRules(props.namespace, props.hostVolumes)),
       jobAcl: { namespace: props.namespace, jobId: JOBS.guardian },
       dependsOn: [this.namespace],
     });
@@ -147,7 +152,7 @@ export class NomadAccess extends Construct {
       name,
       description,
       rulesHcl: nomadPolicyText(
-        rules(namespace, props.secretVariables ? secretVariables(undefined, props.secrets) : []),
+        rules(namespace, props.secretVariables ? secretVariables(undefined, props.secrets) : [], props.hostVolumes),
       ),
       dependsOn,
     });

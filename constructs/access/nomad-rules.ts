@@ -13,7 +13,7 @@ import {
   getTuningVariablePath,
   listReadableVariablePaths,
 } from "../../contracts/variables";
-import { hostVolume, VOLUME_JOBS } from "../../contracts/volumes";
+import { listHostVolumes } from "../../contracts/volumes";
 import type { AppService } from "../../contracts/services";
 import { SILENCES_VARIABLE } from "../../runtime/guardian/paging/silences";
 import { policyText } from "./policy-text";
@@ -89,7 +89,7 @@ const LEDGER_GLOB = `${CUTOVER_LEDGER_PATH_PREFIX}/*`;
  * Returns the deployer's Nomad ACL rules: manage jobs, their host volumes, and the Nomad variables with the app's
  * market and tuning settings. The rules cover the data-plane and app stacks, and the cutover stack's job.
  */
-export function deployerRules(namespace: string): NomadRules {
+export function deployerRules(namespace: string, volumes: readonly string[] = listHostVolumes({})): NomadRules {
   return {
     namespace: {
       [namespace]: {
@@ -98,7 +98,7 @@ export function deployerRules(namespace: string): NomadRules {
       },
     },
     // Registering a job that mounts a host volume needs this rule in addition to register-job.
-    host_volume: hostVolumeRules(),
+    host_volume: hostVolumeRules(volumes),
   };
 }
 
@@ -108,8 +108,12 @@ export function deployerRules(namespace: string): NomadRules {
  * @param secrets paths of the variables that hold secrets. `destroy` is not granted, because a missing secret stops the
  * jobs that read it
  */
-export function operatorRules(namespace: string, secrets: readonly string[] = []): NomadRules {
-  const deployer = deployerRules(namespace);
+export function operatorRules(
+  namespace: string,
+  secrets: readonly string[] = [],
+  volumes?: readonly string[],
+): NomadRules {
+  const deployer = deployerRules(namespace, volumes);
   return {
     ...deployer,
     namespace: {
@@ -225,7 +229,7 @@ export function cutoverOperatorRules(
  * - `deregister-job` stops a run of `app.jobs` that cannot start and would block later runs. It purges nothing.
  * - Node read access shows whether a failed allocation's node is still up. The guardian takes no action on a lost node.
  */
-export function guardianJobRules(namespace: string): NomadRules {
+export function guardianJobRules(namespace: string, volumes: readonly string[] = listHostVolumes({})): NomadRules {
   return {
     namespace: {
       [namespace]: {
@@ -246,7 +250,7 @@ export function guardianJobRules(namespace: string): NomadRules {
         },
       },
     },
-    host_volume: hostVolumeRules(),
+    host_volume: hostVolumeRules(volumes),
     node: { policy: "read" },
   };
 }
@@ -288,8 +292,8 @@ export function variableReaderRules(namespace: string, service: AppService): Nom
   return { namespace: { [namespace]: { variables: variableRules(listReadableVariablePaths(service), ["read"]) } } };
 }
 
-function hostVolumeRules(): NonNullable<NomadRules["host_volume"]> {
-  return Object.fromEntries(VOLUME_JOBS.map((job) => [hostVolume(job), { capabilities: ["mount-readwrite"] }]));
+function hostVolumeRules(volumes: readonly string[]): NonNullable<NomadRules["host_volume"]> {
+  return Object.fromEntries(volumes.map((volume) => [volume, { capabilities: ["mount-readwrite"] }]));
 }
 
 /** Block types that take a label in Nomad's policy HCL. */

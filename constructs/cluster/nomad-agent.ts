@@ -10,7 +10,7 @@ import {
 import { MAX_KILL_TIMEOUT } from "../../contracts/singleton";
 import { CLUSTER_PORTS, HOST_NETWORK, NODE_CLASS, TAILNET_CIDR } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import { hostVolume, VOLUME_JOBS } from "../../contracts/volumes";
+import { listHostVolumes, volumeFolder } from "../../contracts/volumes";
 import { allowsPlaintextRpc } from "../../environments/safeguards";
 import type { Environment } from "../../environments/schema";
 import { nomadPaths } from "./paths";
@@ -204,15 +204,8 @@ function clientBlock(env: Environment, node: AppClusterNode): AgentConfigBlock {
     // Retry without limit. By default a template gives up about five minutes into an outage of Consul, Vault or Nomad,
     // and its task is killed.
     template: { consul_retry: { attempts: 0 }, vault_retry: { attempts: 0 }, nomad_retry: { attempts: 0 } },
-    host_volume: VOLUME_JOBS.map((job) => ({
-      [hostVolume(job)]: { path: volumeFolder(volumesRoot, hostVolume(job)) },
-    })),
+    host_volume: listHostVolumes(env).map((volume) => ({ [volume]: { path: volumeFolder(volumesRoot, volume) } })),
   };
-}
-
-/** Returns the directory of a host volume on its node. */
-export function volumeFolder(root: string, volume: string): string {
-  return `${root}/${volume}`;
 }
 
 function dockerPlugin(env: Environment): AgentConfigBlock {

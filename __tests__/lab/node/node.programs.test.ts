@@ -1,11 +1,11 @@
 import { execFileSync } from "node:child_process";
 import { clusterNodes, type ClusterNode } from "../../../constructs/cluster/node";
-import { nomadAgentConfig, volumeFolder } from "../../../constructs/cluster/nomad-agent";
+import { nomadAgentConfig } from "../../../constructs/cluster/nomad-agent";
 import { consulPaths, nomadPaths } from "../../../constructs/cluster/paths";
 import { consulUnit, nomadUnit } from "../../../constructs/cluster/units";
 import { wrapCommandWithLease, leaseTemplates } from "../../../constructs/jobs/worker-lease";
 import { kvPaths } from "../../../contracts/kv";
-import { hostVolume, VOLUME_JOBS } from "../../../contracts/volumes";
+import { hostVolume, VOLUME_JOBS, volumeFolder } from "../../../contracts/volumes";
 import { loadEnvironment } from "../../../environments/load";
 import { findOomKills } from "../../../runtime/guardian/oom-kills";
 import { describeWithEngine, INNER_IMAGE, NodeContainer } from "./support/node-container";

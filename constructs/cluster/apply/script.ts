@@ -2,16 +2,17 @@
 import { posix } from "node:path";
 import { hereDocument, quoteShellWord } from "../../../contracts/shell";
 import { NOMAD_SERVER_SERVICE } from "../../../contracts/identity";
-import { CLUSTER_PORTS, PLATFORM_SERVICES } from "../../../contracts/services";
+import { NOT_RESTORED_FILE, SERVICE_VOLUMES_FOLDER } from "../../../contracts/service-volumes";
+import { CLUSTER_PORTS, JOBS, PLATFORM_SERVICES } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
-import { hostVolume, VOLUME_JOBS } from "../../../contracts/volumes";
+import { hostVolume, listServiceVolumeFolders, VOLUME_JOBS, volumeFolder } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
 import { loadShellScript } from "../../shell-script";
 import { adoptionSettings, ADOPTION_CHECK_FUNCTION, ADOPTION_SURVEY_SCRIPT } from "../adopt/survey";
 import { WATCHDOG_UNIT } from "../adopt/switch";
 import { AGENT_TAKEOVER_FUNCTIONS } from "../adopt/takeover";
 import { EGRESS_PROGRAM, EGRESS_UNIT } from "../egress";
-import { dockerSettings, volumeFolder } from "../nomad-agent";
+import { dockerSettings } from "../nomad-agent";
 import type { ClusterNode } from "../node";
 import { consulPaths, nomadPaths, PROGRAM_CACHE, NODE_BIN_DIR, BUNDLE_UPLOAD_DIR, SYSTEMD_UNIT_DIR } from "../paths";
 import { CONSUL_USER } from "../units";
@@ -173,16 +174,28 @@ export function renderApplyScriptVariables(
     stable: `${timings.stable.seconds}`,
     poll: `${timings.poll.seconds}`,
   };
-  const volumes =
-    node.role === "app" ? VOLUME_JOBS.map((job) => root + volumeFolder(node.spec.volumesRoot, hostVolume(job))) : [];
   return [
     ...formatSettings(settings),
     formatListFunction(
       "others",
       nodes.filter((n) => n.name !== node.name).map((n) => `${n.name} ${n.address}`),
     ),
-    formatListFunction("volumes", volumes),
+    node.role === "app" ? formatVolumesFunction(env, root + node.spec.volumesRoot) : formatListFunction("volumes", []),
   ].join("\n");
+}
+
+/** Defines `volumes`, which lists the platform's volume directories. It first creates those of the services. */
+function formatVolumesFunction(env: Environment, volumesRoot: string): string {
+  const platform = VOLUME_JOBS.map((job) => volumeFolder(volumesRoot, hostVolume(job)));
+  const services = listServiceVolumeFolders(env, volumesRoot);
+  if (services.length === 0) return formatListFunction("volumes", platform);
+  const create = loadShellScript("constructs/cluster/apply/service-volumes.sh", {
+    PARENT: volumeFolder(volumesRoot, SERVICE_VOLUMES_FOLDER),
+    FOLDERS: services,
+    POSTGRES_VOLUME: volumeFolder(volumesRoot, hostVolume(JOBS.postgres)),
+    NOT_RESTORED_FILE,
+  });
+  return create + formatListFunction("platform_volumes", platform);
 }
 
 /** Shell fragment that defines `say` and `fail`, and re-executes the script as root. Requires `$node`. */

@@ -1,11 +1,18 @@
 /** Permits the data node's empty volumes to be initialized, which is allowed only once per environment. */
-import { volumeFolder } from "../../../constructs/cluster/nomad-agent";
 import { kvPaths } from "../../../contracts/kv";
 import { ProblemError } from "../../../contracts/problem";
+import { NOT_RESTORED_FILE } from "../../../contracts/service-volumes";
 import { JOBS } from "../../../contracts/services";
 import { quoteShellWord, sh, shellCode } from "../../../contracts/shell";
 import { Duration } from "../../../contracts/units";
-import { VOLUME_INIT_PERMIT_FILE, getVolumeInitConsulKey, hostVolume, STATEFUL_JOBS } from "../../../contracts/volumes";
+import {
+  VOLUME_INIT_PERMIT_FILE,
+  getVolumeInitConsulKey,
+  hostVolume,
+  listServiceVolumeFolders,
+  STATEFUL_JOBS,
+  volumeFolder,
+} from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../../systems/connection";
@@ -91,7 +98,11 @@ export async function permitVolumeInitialization(
   if (evidence) throw lostVolumeError(env, blank, evidence);
   const writePermit = (folder: string): string =>
     `echo $(($(date +%s) + ${PERMIT_VALIDITY.seconds})) >${quoteShellWord(`${folder}/${VOLUME_INIT_PERMIT_FILE}`)}`;
-  await systems.onDataNode(["set -e", ...blank.map(writePermit)].join("\n"));
+  const { volumesRoot } = env.nodes.find(({ name }) => name === node)!;
+  const permitServices = listServiceVolumeFolders(env, volumesRoot).map(
+    (folder) => sh`rm -f ${folder}/${NOT_RESTORED_FILE}`,
+  );
+  await systems.onDataNode(["set -e", ...permitServices, ...blank.map(writePermit)].join("\n"));
   if (!recorded) await consul.write(key, `${node}, ${new Date().toISOString()}`, undefined);
   return `${blank.join(" and ")} on ${node} will be initialized once, without data`;
 }

@@ -1,10 +1,9 @@
 /** Reads sizes, row counters and memory use from a running lab. */
-import { volumeFolder } from "../../../../constructs/cluster/nomad-agent";
 import { APP_DATABASE, toConvexDatabaseName } from "../../../../constructs/jobs/postgres";
 import { containerName } from "../../../../constructs/lab/names";
 import { isEnvFlagEnabled, POSTGRES_STORAGE_FLAGS } from "../../../../contracts/app-store";
 import { CONVEX_BUCKETS, JOBS } from "../../../../contracts/services";
-import { hostVolume } from "../../../../contracts/volumes";
+import { hostVolume, volumeFolder } from "../../../../contracts/volumes";
 import type { Environment } from "../../../../environments/schema";
 import { runningTasks, type RunningTask } from "../../../health/logs-and-exec/tasks";
 import { requireLab } from "../../../systems/connect";
