@@ -4,6 +4,7 @@
  */
 import { REHEARSAL_JOB } from "./backup-rehearsal";
 import { listDeclaredServices, type DeclaredServiceJob, type WithServices } from "./declared-services";
+import { listBackedUpServices, VOLUME_BACKUP_JOB } from "./service-volumes";
 import { port, type Port } from "./units";
 
 /** Optional sections of an environment file that enable additional jobs. */
@@ -234,7 +235,8 @@ export const JOBS = Object.fromEntries(JOB_KEYS.map((key) => [key, SERVICES[key]
 
 /** Prefix of the job IDs of `app.jobs`. It prevents collisions with platform jobs that a later release adds. */
 export const DECLARED_JOB_PREFIX = "gvfx-job-";
-export type JobName = (typeof JOBS)[JobKey] | `${typeof DECLARED_JOB_PREFIX}${string}` | DeclaredServiceJob;
+export type JobName =
+  (typeof JOBS)[JobKey] | `${typeof DECLARED_JOB_PREFIX}${string}` | DeclaredServiceJob | typeof VOLUME_BACKUP_JOB;
 export type JobRecord = ServiceRecord & { readonly job: JobName };
 
 /** Returns the Nomad job ID for a key of the environment's `app.jobs`. */
@@ -256,9 +258,19 @@ export function listDeclaredJobs({ app }: OptionalSections): JobRecord[] {
   }));
 }
 
-/** Returns a JobRecord for each block of the environment's `services`. */
+const VOLUME_BACKUP_RECORD: JobRecord = {
+  job: VOLUME_BACKUP_JOB,
+  registers: [],
+  runs: "periodic",
+  appImage: null,
+  reads: ["data/objectstore", "data/objectstore-backup"],
+  writes: "nothing",
+  onFailure: "warning",
+};
+
+/** Returns a JobRecord for each block of the environment's `services`, and for the job that backs up their volumes. */
 export function listServiceJobs(environment: WithServices): JobRecord[] {
-  return listDeclaredServices(environment).map(({ job, hostPort, replicas, appImage }) => ({
+  const records = listDeclaredServices(environment).map(({ job, hostPort, replicas, appImage }): JobRecord => ({
     job,
     registers: hostPort === undefined ? [] : [job],
     runs: replicas > 1 ? "replicated" : "single",
@@ -267,6 +279,7 @@ export function listServiceJobs(environment: WithServices): JobRecord[] {
     writes: appImage === "backend" ? "app-data" : "nothing",
     onFailure: "recovery",
   }));
+  return listBackedUpServices(environment).length > 0 ? [...records, VOLUME_BACKUP_RECORD] : records;
 }
 
 /** Returns the declarations of the Nomad jobs that an environment deploys: built-in, `app.jobs` and `services`. */

@@ -8,6 +8,7 @@ import { backupStreamJob } from "../constructs/jobs/backup-stream";
 import { convexJob } from "../constructs/jobs/convex";
 import { objectstoreJob } from "../constructs/jobs/objectstore";
 import { postgresJob } from "../constructs/jobs/postgres";
+import { volumeBackupJobs } from "../constructs/jobs/volume-backup";
 import { NomadJob } from "../constructs/nomad/job";
 import { nomadProvider } from "../constructs/nomad/provider";
 import { configureBackend } from "../constructs/state/backend";
@@ -56,5 +57,7 @@ export class DataPlaneStack extends PlatformStack {
       preventDestroy: false,
       dependsOn: [backup.resource],
     });
+    for (const job of volumeBackupJobs(environment, images))
+      new NomadJob(this, "volume-backup", { job, ...deploy, preventDestroy: false, dependsOn: [objectstore.resource] });
   }
 }

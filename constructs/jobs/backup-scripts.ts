@@ -6,7 +6,7 @@ import { REPOSITORY_FUNCTIONS } from "./backup-repository";
 import { SNAPSHOT_FUNCTIONS } from "./backup-snapshots";
 
 /** Returns the start of the `database` and `restic` tasks' scripts: paths, error handling and disk space checks. */
-function scriptPrelude(task: string): string {
+export function scriptPrelude(task: string): string {
   return loadShellScript("constructs/jobs/backup/prelude.sh", { TASK: task });
 }
 
@@ -19,14 +19,25 @@ export const POSTGRES_BASE_BACKUP_SCRIPT: string = [
   }),
 ].join("");
 
-/** Script of the `restic` task, which coordinates a backup run, stores its snapshots and maintains the repositories. */
-export const RESTIC_SCRIPT: string = [
-  "#!/bin/sh\n",
-  scriptPrelude("restic"),
-  REPOSITORY_FUNCTIONS,
-  SNAPSHOT_FUNCTIONS,
-  loadShellScript("constructs/jobs/backup/restic.sh"),
-].join("");
+/**
+ * Returns the script of the `restic` task, which coordinates a backup run, stores its snapshots and maintains the
+ * repositories.
+ * @param lastStep shell code that runs after those
+ */
+export function buildResticScript(lastStep = ""): string {
+  return [
+    "#!/bin/sh\n",
+    scriptPrelude("restic"),
+    REPOSITORY_FUNCTIONS,
+    SNAPSHOT_FUNCTIONS,
+    loadShellScript("constructs/jobs/backup/restic.sh"),
+    lastStep,
+    "exit 0\n",
+  ].join("");
+}
+
+/** The `restic` task's script in an environment whose services have no volume to back up. */
+export const RESTIC_SCRIPT: string = buildResticScript();
 
 /** @deprecated Use {@link POSTGRES_BASE_BACKUP_SCRIPT}. */
 export { POSTGRES_BASE_BACKUP_SCRIPT as DATABASE_SCRIPT };

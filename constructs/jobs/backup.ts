@@ -8,6 +8,7 @@ import { existsSync } from "node:fs";
 import { BACKUP_MOUNT, BACKUP_STATUS_VARIABLE, LOCAL_REPOSITORY } from "../../contracts/backup";
 import { imageOfRole, imageReference, type ImageLock } from "../../contracts/images";
 import { ALERT_SECRET_FIELDS, PREVIOUS_BACKUP_KEYS_FIELD, requireJobSecret } from "../../contracts/secrets";
+import { listBackedUpServices } from "../../contracts/service-volumes";
 import { BACKED_UP_BUCKETS, CLUSTER_PORTS, JOBS, serviceName } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
@@ -18,12 +19,13 @@ import { jobIdentity } from "../nomad/identity";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec, TemplateSpec } from "../nomad/spec";
-import { POSTGRES_BASE_BACKUP_SCRIPT, RESTIC_SCRIPT } from "./backup-scripts";
+import { buildResticScript, POSTGRES_BASE_BACKUP_SCRIPT, RESTIC_SCRIPT } from "./backup-scripts";
 import { readRuntimeProgram } from "./program";
 import { PRIORITY, PERIODIC_JOB_RESTART_POLICY } from "./policies";
 import { BACKUP_ROLE } from "./postgres";
 import { buildTaskVaultSettings, secretSyntax } from "./secret-syntax";
 import { secretEnvTemplate } from "./templates";
+import { loadCopyVolumesScript, objectstoreUrl, stagingRepository } from "./volume-staging";
 
 /**
  * Timeout of each backup step, sized for the first full copy over a home internet connection. A hung run would block
@@ -186,7 +188,7 @@ function settingsTemplate(env: Environment): TemplateSpec {
     environment: env.name,
     namespace: env.nomad.namespace,
     buckets: [...BACKED_UP_BUCKETS],
-    objectstore: `http://${serviceName("objectstore")}.service.${env.consul.domain}:${env.ports.objectstore}`,
+    objectstore: objectstoreUrl(env),
     deletedMarginMs: MAX_CLOCK_SKEW.milliseconds,
     stepMs: STEP_TIMEOUT.milliseconds,
     reserveBytes: BACKUP_DISK_RESERVE.bytes,
@@ -228,6 +230,9 @@ function vaultCaPem(env: Environment): string | undefined {
 function resticTask(env: Environment, lock: ImageLock): TaskSpec {
   const { interval, keepLast, keepDaily, keepWeekly, checkEvery, s3 } = env.dataPlane.backup;
   const { baseEvery, keepWal, maxLag, maxSlotWal } = env.dataPlane.backup;
+  const volumes = listBackedUpServices(env)
+    .map(({ name }) => name)
+    .join(" ");
   return {
     ...sharedTaskSettings(env),
     name: "restic",
@@ -263,12 +268,17 @@ function resticTask(env: Environment, lock: ImageLock): TaskSpec {
       RUN_SECONDS: String(interval.seconds - RUN_MARGIN.seconds),
       ...(s3 ? { S3_REPOSITORY: s3.repository, S3_REGION: s3.region } : {}),
       ...(s3?.uploadPerSecond ? { S3_UPLOAD_KIB: String(Math.floor(s3.uploadPerSecond.bytes / 1_024)) } : {}),
+      ...(volumes ? { VOLUME_SERVICES: volumes, STAGING_REPOSITORY: stagingRepository(env) } : {}),
     },
     templates: [
       backupKeyTemplate(env),
       previousKeysTemplate(env),
-      scriptTemplate("restic", RESTIC_SCRIPT),
-      secretEnvTemplate(env, JOBS.backup, ["BACKUP_S3_KEY_ID", "BACKUP_S3_SECRET_KEY"]),
+      scriptTemplate("restic", volumes ? buildResticScript(loadCopyVolumesScript()) : RESTIC_SCRIPT),
+      secretEnvTemplate(env, JOBS.backup, [
+        "BACKUP_S3_KEY_ID",
+        "BACKUP_S3_SECRET_KEY",
+        ...(volumes ? ["BACKUP_STORE_KEY_ID", "BACKUP_STORE_SECRET"] : []),
+      ]),
     ],
     resources: { cpuMhz: 300, memory: RESTIC_MEMORY, memoryMax: Size.gibibytes(1) },
     mount: { volume: "backups", destination: BACKUP_MOUNT },

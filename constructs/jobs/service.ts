@@ -30,6 +30,7 @@ import {
 import { buildTaskVaultSettings } from "./secret-syntax";
 import { buildDataNodeJob } from "./stateful";
 import { secretEnvTemplate } from "./templates";
+import { volumeGuardTask } from "./volume-guard";
 
 const PORT_LABEL = "main";
 const VOLUME_LABEL = "data";
@@ -56,6 +57,7 @@ function serviceJob(env: Environment, lock: ImageLock, service: Service): JobSpe
       ...buildDataNodeJob(env, {
         ...common,
         id: job,
+        tasks: [...common.tasks, volumeGuardTask(env, lock, service, VOLUME_LABEL)],
         rationale: "one allocation beside its volume: the old version stops before the new one starts",
         volume: { name: VOLUME_LABEL, source: hostVolume(job) },
       }),

@@ -296,7 +296,11 @@ function renderTask(task: TaskSpec): ApiTask {
     KillTimeout: task.killTimeout.nanoseconds,
     ...(task.hook ? { Lifecycle: { Hook: task.hook, Sidecar: task.sidecar ?? false } } : {}),
     ...(task.mount
-      ? { VolumeMounts: [{ Volume: task.mount.volume, Destination: task.mount.destination, ReadOnly: false }] }
+      ? {
+          VolumeMounts: [
+            { Volume: task.mount.volume, Destination: task.mount.destination, ReadOnly: task.mount.readOnly ?? false },
+          ],
+        }
       : {}),
     LogConfig: { MaxFiles: 5, MaxFileSizeMB: 10 },
   };

@@ -250,7 +250,7 @@ export interface TaskSpec {
   readonly hook?: "prestart" | "poststart" | "poststop";
   /** Keeps a hook task running until the group's other tasks have ended. @default it runs to completion */
   readonly sidecar?: true;
-  readonly mount?: { readonly volume: string; readonly destination: string };
+  readonly mount?: { readonly volume: string; readonly destination: string; readonly readOnly?: true };
   /** Docker network of the task. @default Docker's default bridge */
   readonly network?: string;
   /** The task's DNS server: the address of the node's Consul agent. */

@@ -148,4 +148,3 @@ copy_off_site
 maintain yes
 keep_ballast
 rm -f "$steps/maintaining"
-exit 0

@@ -1,6 +1,7 @@
 /** Builds the model of what would be deployed, from which both the terminal preview and the HTML page are rendered. */
 import { declaredJobs } from "../../../constructs/jobs/declared";
 import { serviceJobs } from "../../../constructs/jobs/service";
+import { volumeBackupJobs } from "../../../constructs/jobs/volume-backup";
 import type { ImageLock } from "../../../contracts/images";
 import { JOB_KEYS } from "../../../contracts/services";
 import { RESOURCE_RULES } from "../../../constructs/guardrails/guardrails";
@@ -51,6 +52,7 @@ export function buildPlatformModel(
   const deployed = [
     ...SORTED_JOB_KEYS.map((key) => specs[key]),
     ...serviceJobs(environment, lock),
+    ...volumeBackupJobs(environment, lock),
     ...declaredJobs(environment, lock),
   ].flatMap((spec) => {
     const stack = findStackOfJob(spec.id, stacks);
