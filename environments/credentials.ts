@@ -48,6 +48,7 @@ export function findCredentialFields(environment: object): string[] {
 function describeRemedy(path: string): string {
   if (path in URL_SECRETS)
     return `write { secret: "${URL_SECRETS[path]}" }, and store the URL: gvfx secrets put ${URL_SECRETS[path]}`;
+  if (path.startsWith("services.")) return "remove the URL's credential, or move its variable to the service's secrets";
   const alternative = /^(tuning|app)\./.test(path) ? ". A variable that you added can move to app.secrets" : "";
   return `use a URL without a user, password or token${alternative}`;
 }

@@ -45,13 +45,16 @@ function findTooManyTopics(pairs: number, worker: Environment["tuning"]["worker"
   ];
 }
 
-function findUnevaluatedShellSyntax(app: Environment["app"]): EnvironmentWarning[] {
-  return Object.entries(app?.jobs ?? {}).flatMap(([name, { command }]) => {
+function findUnevaluatedShellSyntax(
+  section: string,
+  blocks: Readonly<Record<string, { readonly command?: readonly string[] }>> = {},
+): EnvironmentWarning[] {
+  return Object.entries(blocks).flatMap(([name, { command = [] }]) => {
     const syntax = findShellSyntax(command);
     return syntax
       ? [
           {
-            what: `app.jobs.${name}.command runs without a shell, so its program receives ${syntax} as text`,
+            what: `${section}.${name}.command runs without a shell, so its program receives ${syntax} as text`,
             fix: `if a shell should evaluate it, use sh -c: ${formatAsShellCommand(command)}`,
           },
         ]
@@ -82,7 +85,8 @@ export function listEnvironmentWarnings({
   markets,
   tuning,
   app,
-}: Pick<Environment, "markets" | "tuning" | "app">): EnvironmentWarning[] {
+  services,
+}: Pick<Environment, "markets" | "tuning" | "app" | "services">): EnvironmentWarning[] {
   const pairs = ingestedPairs(markets);
   return [
     ...findAliasPairs(pairs).map((alias) => ({
@@ -92,7 +96,8 @@ export function listEnvironmentWarnings({
     ...findTooManyTopics(pairs.length, tuning.worker),
     ...findShiftedSchedules(app),
     ...findSchedulesWithBothDays(app),
-    ...findUnevaluatedShellSyntax(app),
+    ...findUnevaluatedShellSyntax("app.jobs", app?.jobs),
+    ...findUnevaluatedShellSyntax("services", services),
     ...(["api", "worker"] as const)
       .filter((section) => tuning[section].TRADINGVIEW_COOKIES_PATH)
       .map((section) => ({

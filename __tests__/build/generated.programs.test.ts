@@ -34,7 +34,7 @@ const jobFiles = (folder: string) =>
 const isExample = () =>
   !existsSync(join(root, "gvfx.production.ts")) &&
   isUneditedExample() &&
-  Object.values(readEnvironmentImageLock(loadEnvironment())).every(({ digest }) => digest === null);
+  Object.values(readEnvironmentImageLock(loadEnvironment())).every((image) => image?.digest === null);
 
 test("the committed files in deploy/nomad match the output of gvfx render --hcl, which prints the same list as without --hcl", async () => {
   const out = mkdtempSync(join(tmpdir(), "gvfx-render-"));

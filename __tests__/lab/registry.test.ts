@@ -65,7 +65,7 @@ const registry = (sources = lab.sources, variables: Record<string, string> = {})
 test("a pushed image is pinned by the registry's digest, and both nodes pull it by that digest", async () => {
   expect(await registry().distribute(() => undefined)).toBe(`${IMAGE_ROLES.length} of ${IMAGE_ROLES.length} pushed`);
   const lock = parseImageLock(JSON.parse(readFileSync(environment.images.lockFile, "utf8")));
-  expect(new Set(Object.values(lock).map((image) => image.digest))).toEqual(new Set([digest(1)]));
+  expect(new Set(Object.values(lock).map((image) => image?.digest))).toEqual(new Set([digest(1)]));
   for (const node of ["gvfx-lab-server-1", "gvfx-lab-server-2"])
     expect(requested(`exec ${node} docker pull`)).toHaveLength(IMAGE_ROLES.length);
   expect(requested("push 127.0.0.1:")).toHaveLength(IMAGE_ROLES.length);

@@ -2,7 +2,7 @@
 import type { ITerraformDependable } from "cdktf";
 import type { Construct } from "constructs";
 import { buildSecretCatalog } from "../../contracts/secrets";
-import { listDeclaredJobs } from "../../contracts/services";
+import { listDeclaredJobs, listServiceJobs } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import { ConsulWorkloads } from "../consul/consul-workloads";
 import { consulJwksUrl } from "../consul/jwks";
@@ -51,7 +51,10 @@ export function declareWorkloadIdentities(scope: Construct, props: WorkloadIdent
     jwksUrl: consulJwksUrl(environment),
     appNodes: environment.nodes.map((node) => node.name),
     guardedNodes: [...environment.nodes, environment.witness].map((node) => node.name),
-    declaredJobs: listDeclaredJobs(environment).map(({ job }) => job),
+    declaredJobs: [
+      ...listDeclaredJobs(environment),
+      ...listServiceJobs(environment).filter(({ registers }) => registers.length > 0),
+    ].map(({ job }) => job),
     // Once the legacy host is retired, the cutover cannot be rolled back. Put the guardian (monitoring service) in
     // `advise` mode, which removes its write access to the Consul keys that trigger a rollback.
     guardianMode: environment.legacy.retired ? "advise" : environment.cutover.guardianMode,

@@ -24,6 +24,8 @@ export interface ConsulAgentTokensProps {
    * @default not adopted
    */
   readonly adopted?: { readonly namespace: string };
+  /** Whether the environment has a `services` section. @default false */
+  readonly hasServices?: boolean;
 }
 
 /**
@@ -64,7 +66,7 @@ export class ConsulAgentTokens extends Construct {
             "nomad",
             props.adopted
               ? adoptedNomadAgentRules(node, props.adopted.namespace)
-              : nomadAgentRules(node, node !== props.witness, props.appNodes),
+              : nomadAgentRules(node, node !== props.witness, props.appNodes, props.hasServices),
           ),
         },
       ]),

@@ -2,6 +2,7 @@
  * Consul ACL rules for each job, agent and operator. Rules use exact names instead of prefixes wherever the name is
  * known. Only the Nomad and legacy workers may write the worker's lock key; a test checks every policy for this.
  */
+import { DECLARED_SERVICE_PREFIX } from "../../contracts/declared-services";
 import { NOMAD_CLIENT_SERVICE, NOMAD_SERVER_SERVICE, PLATFORM_SERVICES } from "../../contracts/identity";
 import { kvPaths } from "../../contracts/kv";
 import { PORT_GUARD_SERVICE } from "../../contracts/port-guard";
@@ -75,6 +76,7 @@ export function jobRules(namespace: string, job: JobName, options: JobRulesOptio
       // Prometheus needs agent read access to scrape the Consul agent's metrics.
       return { service, agent: grantToEach(leaseNodes, READ) };
     default:
+      if (job.startsWith(DECLARED_SERVICE_PREFIX)) return { service: { [job]: WRITE } };
       return job.startsWith(DECLARED_JOB_PREFIX) ? { key: { [workerOwner]: READ } } : { service };
   }
 }
@@ -125,9 +127,17 @@ export function dnsRules(): ConsulRules {
  *
  * `acl = "write"` is not needed, because Nomad derives no tokens when it uses workload identity. The rollout uses
  * the agent's token to count healthy service instances on the app nodes. That read access reveals no more than DNS.
+ * @param hasServices whether the environment has a `services` section. The rule for it is a prefix, because a removed
+ * block's job stops after the rules have changed
  */
-export function nomadAgentRules(node: string, runsAllocations: boolean, appNodes: readonly string[] = []): ConsulRules {
+export function nomadAgentRules(
+  node: string,
+  runsAllocations: boolean,
+  appNodes: readonly string[] = [],
+  hasServices = false,
+): ConsulRules {
   return {
+    ...(hasServices && runsAllocations && { service_prefix: { [DECLARED_SERVICE_PREFIX]: WRITE } }),
     agent: { [node]: READ },
     node: grantToEach([node, ...appNodes], READ),
     service: {

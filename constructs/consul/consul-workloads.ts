@@ -31,8 +31,8 @@ export interface ConsulWorkloadsProps {
    */
   readonly jwksUrl?: string;
   /**
-   * Custom jobs from `app.jobs`. They may read the Consul key `worker-owner`, which says whether Nomad or the legacy
-   * host runs the worker.
+   * The operator's jobs that use Consul: those of `app.jobs` read the key `worker-owner`, and those of `services`
+   * register their own name.
    * @default none
    */
   readonly declaredJobs?: readonly JobName[];

@@ -24,9 +24,9 @@ import { findTuningError } from "./tuning-checks";
  */
 const RESERVED_KEY = /^(GVFX|NOMAD|CONSUL|VAULT)_|^(BUN_OPTIONS|PATH|HOME)$/;
 /** The worker's entry point, or the package script that starts it. */
-const WORKER_COMMAND = /jobs\/worker(?![\w-])|\bbun (run )?jobs(?![\w/:-])/;
+export const WORKER_COMMAND = /jobs\/worker(?![\w-])|\bbun (run )?jobs(?![\w/:-])/;
 /** Minimum memory of a job in `app.jobs`. It must fit two Bun processes: the job runner and the job's script. */
-const MIN_MEMORY_MIB = 128;
+export const MIN_MEMORY_MIB = 128;
 /** Maximum `timeout` of a job in `app.jobs`. A longer delay overflows a JavaScript timer. */
 const MAX_TIMEOUT_DAYS = 24;
 
@@ -34,8 +34,11 @@ type Message = string | false | undefined;
 const report = (path: string, message: Message): ValidationFinding[] =>
   message ? [{ path: `app.${path}`, message }] : [];
 
-export function validateAppDeclarations({ app = {} }: Pick<Environment, "app">): ValidationFinding[] {
-  const secrets = buildSecretCatalog({ app });
+export function validateAppDeclarations({
+  app = {},
+  services,
+}: Pick<Environment, "app" | "services">): ValidationFinding[] {
+  const secrets = buildSecretCatalog({ app, services });
   const isSecret = (key: string): boolean =>
     SECRET_LIKE_NAME_PATTERN.test(key) || secrets.some(({ field }) => field === key);
   const isKnown = (key: string): boolean =>
@@ -64,7 +67,7 @@ export function validateAppDeclarations({ app = {} }: Pick<Environment, "app">):
   ];
 }
 
-function findKeyError(key: string): Message {
+export function findKeyError(key: string): Message {
   if (key.startsWith("NEXT_PUBLIC_"))
     return "is inlined when the frontend is built, so a job cannot set it; read it on the server, under another name";
   return RESERVED_KEY.test(key) && "is reserved for the platform; use another name";
@@ -103,7 +106,7 @@ function checkJob(job: DeclaredJob, contract: readonly EnvEntry[]): (readonly [f
   ];
 }
 
-function findSettingError(key: string, value: string, contract: readonly EnvEntry[]): Message {
+export function findSettingError(key: string, value: string, contract: readonly EnvEntry[]): Message {
   if (WORKER_ONLY_KEYS.has(key))
     return "is for the worker only: a job with it would run the same scheduler twice; remove it";
   if (REFUSED_IN_PRODUCTION.includes(key) && value !== "false") return "is refused by the app in production; remove it";

@@ -5,6 +5,7 @@
 import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import { findDuplicatePairErrors } from "../../contracts/markets";
 import { BINANCE_BACKFILLS, BINANCE_POOL } from "../../contracts/binance";
+import { listDeclaredServices } from "../../contracts/declared-services";
 import { BACKEND_JOB_DB_POOL_SIZE } from "../../contracts/postgres";
 import { convertIntervalToCron } from "../../contracts/schedule";
 import { CLUSTER_PORTS } from "../../contracts/services";
@@ -18,6 +19,7 @@ import { validateBackupSettings } from "./backup-checks";
 import { validateCoverageWindows } from "./coverage-checks";
 import { isTailnetAddress } from "./fields";
 import { validateNomadAdoption, validateExistingConsulAgents } from "./layout-checks";
+import { validateServices } from "./service-checks";
 import { validateStringFields, validateTuningSize } from "./text-checks";
 import { validateOnlineLearningPair, validateApiAndWorkerUseSameDatabase, validateTuning } from "./tuning-checks";
 import type { ValidationFinding } from "./finding";
@@ -32,12 +34,18 @@ interface CrossCheck {
  * deployment runs both versions.
  */
 function requiredPostgresConnections(
-  env: Pick<Environment, "dataPlane" | "replicas" | "binance" | "metrics" | "app">,
+  env: Pick<Environment, "dataPlane" | "replicas" | "binance" | "metrics" | "app" | "services">,
 ): {
   readonly total: number;
   readonly parts: Readonly<Record<string, number>>;
 } {
   const { convexPool, appPool, backupConnections, reserve } = env.dataPlane.postgres;
+  const backends = listDeclaredServices(env).filter(({ appImage }) => appImage === "backend");
+  const pooled = backends.reduce(
+    (sum, { name, replicas }) =>
+      sum + replicas * Number(env.services![name].settings?.TIMESCALE_POOL_MAX ?? BACKEND_JOB_DB_POOL_SIZE),
+    0,
+  );
   const parts = {
     convex: convexPool,
     api: appPool * env.replicas.api * 2,
@@ -45,6 +53,7 @@ function requiredPostgresConnections(
     ...(env.binance ? { binance: BINANCE_POOL * (1 + BINANCE_BACKFILLS.length) } : {}),
     // Each run of a job in `app.jobs` uses one extra Postgres connection to hold its lock.
     ...(env.app?.jobs ? { jobs: (BACKEND_JOB_DB_POOL_SIZE + 1) * Object.keys(env.app.jobs).length } : {}),
+    ...(pooled > 0 ? { services: pooled } : {}),
     ...(env.metrics ? { metrics: 1 } : {}),
     backup: backupConnections,
     reserve,
@@ -68,7 +77,8 @@ const CHECKS: readonly CrossCheck[] = [
   { needs: ["markets", "tuning"], check: validateOnlineLearningPair },
   { needs: ["tuning", "app"], check: validateTuning },
   { needs: ["dataMove", "tuning"], check: validateMarketDataArchive },
-  { needs: ["app"], check: validateAppDeclarations },
+  { needs: ["app", "services"], check: validateAppDeclarations },
+  { needs: ["services", "app", "images", "nodes"], check: validateServices },
   { needs: ["tuning"], check: validateApiAndWorkerUseSameDatabase },
   { needs: [], check: validateStringFields },
   { needs: ["declined", "lab"], check: validateDeclinedSafeguards },

@@ -3,13 +3,14 @@ import * as z from "zod";
 import { APP_IMAGE_ROLES } from "../../contracts/images";
 import { IMAGE_NAME_PATTERN } from "../../contracts/service-images";
 import { count, dnsLabel, nonEmpty, portNumber, size, withExample } from "./fields";
-import { envVariablesSchema } from "./platform";
 
 const containerPath = withExample(z.string().regex(/^\/./, "must be an absolute path in the container"), "/data");
 
+/** Other programs than the app also read names such as `discovery.type`. */
+const settingName = z.string().regex(/^[A-Za-z][\w.]*$/, "must be the name of an environment variable");
 const secretEntry = z
   .string()
-  .regex(/^([A-Z][A-Z0-9_]*:)?[A-Z][A-Z0-9_]*$/, "must be a name in upper case, or VARIABLE:NAME");
+  .regex(/^([A-Za-z]\w*:)?[A-Z][A-Z0-9_]*$/, "must be a name in upper case, or VARIABLE:NAME");
 
 const serviceSchema = z.strictObject({
   /** Image, with a tag or digest. `gvfx images resolve` pins the tag. If omitted, `appImage` applies. */
@@ -47,7 +48,7 @@ const serviceSchema = z.strictObject({
    */
   secrets: withExample(z.array(secretEntry), ["REDIS_PASSWORD"]).optional(),
   /** Environment variables that are no secrets. If omitted, none. */
-  settings: envVariablesSchema({ LOG_LEVEL: "debug" }).optional(),
+  settings: withExample(z.record(settingName, z.string()), { LOG_LEVEL: "debug" }).optional(),
   /** Number of allocations. */
   replicas: count(1).prefault(1),
   /** CPU reservation, in MHz. */

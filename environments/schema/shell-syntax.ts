@@ -10,7 +10,7 @@ const VARIABLE = /\$(\{[A-Z_]\w*\}|[A-Z_][A-Z0-9_]*\b)/;
 const SHELL = /^(ba|da|a|z|k)?sh$/;
 
 /** Returns whether a shell evaluates part of the command. */
-const runsShell = (command: readonly string[]): boolean =>
+export const runsShell = (command: readonly string[]): boolean =>
   command.some((word, index) => SHELL.test(posix.basename(word)) && /^-\w*c/m.test(command.slice(index).join("\n")));
 
 /** Rewrites a job's command to run through `sh -c`, and formats it as an array literal for an environment file. */

@@ -111,7 +111,7 @@ const UNIT_WORD: readonly TextRule[] = [
  * other fields get the LINE rules.
  */
 const RULES_BY_PATH: readonly (readonly [path: RegExp, readonly TextRule[]])[] = [
-  [/^tuning\.|^app\.jobs\.[^.]+\.(command|tuning)\b/, ESCAPED],
+  [/^tuning\.|^app\.jobs\.[^.]+\.(command|tuning)\b|^services\.[^.]+\.(command|settings)\b/, ESCAPED],
   [/^patches\.|^waivers\[/, ESCAPED],
   // These fields are embedded as JSON in the Nomad templates of the guardian and backup jobs.
   [/^alerts\.|^dataPlane\.backup\.(deadManUrl|.*\.reason)$/, JOB_FILE],

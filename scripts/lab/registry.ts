@@ -9,7 +9,9 @@ import {
   type ImageLock,
   type ImageRole,
   type LockedImage,
+  type LockRole,
 } from "../../contracts/images";
+import { listServiceImages, type ServiceImage } from "../../contracts/service-images";
 import { containerName } from "../../constructs/lab/names";
 import type { Environment, Lab } from "../../environments/schema";
 import { readImageLock } from "../../environments/files";
@@ -60,6 +62,8 @@ export function rewriteImageRepositoryToLoopback(
 
 export class LabRegistry {
   private readonly lockFile: string;
+  /** The images of the environment's `services` that the lab's registry serves in place of their own. */
+  private readonly services: readonly ServiceImage[];
 
   /**
    * @param sources the local image to push for each `ImageRole`, such as the backend
@@ -76,6 +80,7 @@ export class LabRegistry {
         'the lab has no lock file of its own (images.lockFile), and would overwrite the committed one; set it, for example to ".gvfx/lab/images.lock.json"',
       );
     this.lockFile = env.images.lockFile;
+    this.services = listServiceImages(env, UNPINNED_IMAGES).filter(({ isCopiedToLab }) => isCopiedToLab);
   }
 
   lock(): ImageLock {
@@ -91,7 +96,11 @@ export class LabRegistry {
     const { consul, openbao, registry } = images;
     const missing: string[] = [];
     const others = [consul, openbao, registry, ...(tailnet ? [tailnet.member] : [])];
-    for (const image of new Set([...Object.values(this.sources), ...others])) {
+    for (const image of new Set([
+      ...Object.values(this.sources),
+      ...this.services.map(({ name }) => name),
+      ...others,
+    ])) {
       if (image.startsWith("gvfx-lab/") || (await this.imageId(image))) continue;
       onLine(`pulls ${image}`);
       if ((await this.engine.call(["pull", "--quiet", image])).status !== 0) missing.push(image);
@@ -116,7 +125,10 @@ export class LabRegistry {
 
   /** Pushes all images and waits until both nodes have them, so that no deploy or failover waits for a pull. */
   distribute(onLine: (line: string) => void): Promise<string> {
-    const roles = this.inLabRegistry([...DATA_PLANE_IMAGES, ...IMAGE_ROLES]);
+    const roles = [
+      ...this.inLabRegistry([...DATA_PLANE_IMAGES, ...IMAGE_ROLES]),
+      ...this.services.map(({ role }) => role),
+    ];
     return this.transfer(
       onLine,
       roles,
@@ -135,6 +147,7 @@ export class LabRegistry {
       const tag = selectImageTagToPin(role, UNPINNED_IMAGES);
       if (tag) await this.pushImage(role, UNPINNED_IMAGES[role], onLine, tag);
     }
+    for (const { role, tag } of this.services) await this.pushImage(role, undefined, onLine, tag);
   }
 
   /**
@@ -155,13 +168,13 @@ export class LabRegistry {
    */
   private async transfer(
     onLine: (line: string) => void,
-    roles: readonly ImageRole[],
+    roles: readonly LockRole[],
     nodes: readonly string[],
-    awaited: readonly ImageRole[],
+    awaited: readonly LockRole[],
   ): Promise<string> {
     await this.waitForRegistry();
     const before = this.lock();
-    const entries: [ImageRole, LockedImage][] = [];
+    const entries: [LockRole, LockedImage][] = [];
     const pulls = nodes.map((name) => {
       const engine = new NodeImagePuller(name, this.engine.inside(containerName(name)));
       return { engine, done: engine.ready() };
@@ -172,7 +185,7 @@ export class LabRegistry {
       const image = await this.pushImage(role, before[role], onLine);
       entries.push([role, image]);
       for (const pull of pulls) {
-        pull.done = pull.done.then(() => pull.engine.pull(imageReference(this.env.images[role], image), onLine));
+        pull.done = pull.done.then(() => pull.engine.pull(imageReference(this.locate(role).repository, image), onLine));
         // Avoid an unhandled rejection. A failed pull still throws when it is awaited, at the end of this or a later
         // `transfer` call.
         pull.done.catch(() => undefined);
@@ -184,21 +197,29 @@ export class LabRegistry {
     return `${entries.filter(([role, image]) => image !== before[role]).length} of ${roles.length} pushed`;
   }
 
+  /** Returns a role's image in the local Docker daemon, and its repository in the lab's registry. */
+  private locate(role: LockRole): { readonly source: string; readonly repository: string } {
+    const service = this.services.find((image) => image.role === role);
+    return service
+      ? { source: service.name, repository: service.repository }
+      : { source: this.sources[role as ImageRole], repository: this.env.images[role as ImageRole] };
+  }
+
   private async pushImage(
-    role: ImageRole,
-    known: LockedImage,
+    role: LockRole,
+    known: LockedImage | undefined,
     onLine: (line: string) => void,
     name?: string,
   ): Promise<LockedImage> {
-    const source = this.sources[role];
+    const { source, repository: inLab } = this.locate(role);
     const id = await this.imageId(source);
     if (!id)
       throw new Error(
         `the image ${source} (${role}) is not in the Docker daemon; build the lab's images with: node scripts/lab/images.mjs`,
       );
-    const repository = rewriteImageRepositoryToLoopback(this.env.images[role], this.env.images.registry, this.lab);
+    const repository = rewriteImageRepositoryToLoopback(inLab, this.env.images.registry, this.lab);
     const named = [source, id, ...(await this.readAppCommit(source))].join(" ");
-    if (known.digest && known.source === named && (await hasManifest(repository, known.digest, TRANSPORT)))
+    if (known?.digest && known.source === named && (await hasManifest(repository, known.digest, TRANSPORT)))
       return known;
     onLine(`pushes ${role}`);
     const tag = `${repository}:${name ?? id.slice("sha256:".length, "sha256:".length + 12)}`;

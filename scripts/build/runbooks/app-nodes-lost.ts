@@ -25,7 +25,9 @@ import { inlineCode, stopAndWaitCommand } from "./shell";
  */
 function listUnrestoredJobs(env: Environment): string[] {
   const excluded = [...DATA_PLANE_JOBS, ...listAppDataWriterJobs(env), ...SYSTEM_JOBS];
-  return listDeployedJobNames(env).filter((job) => listJobConsulServices(job).length > 0 && !excluded.includes(job));
+  return listDeployedJobNames(env).filter(
+    (job) => listJobConsulServices(job, env).length > 0 && !excluded.includes(job),
+  );
 }
 
 export function appNodesLostRunbook(env: Environment, gvfx: string): Runbook {

@@ -1,9 +1,9 @@
 /**
- * Pulls the app's images onto the nodes before their jobs are deployed. A job's own pull counts towards its healthy
+ * Pulls the images of the app and its services onto the nodes before their jobs are deployed. A job's own pull counts towards its healthy
  * deadline, which gigabytes over a home line exceed.
  */
 import { randomUUID } from "node:crypto";
-import { buildReleaseImagePullJob } from "../../../constructs/jobs/prepull";
+import { buildReleaseImagePullJob, listServiceImagesToPull } from "../../../constructs/jobs/prepull";
 import { APP_IMAGE_ROLES, imageReference } from "../../../contracts/images";
 import { readEnvironmentImageLock } from "../../../environments/files";
 import type { Connection } from "../../systems/connection";
@@ -18,7 +18,10 @@ export function pullAppImages(
   const { env } = connection;
   const lock = readEnvironmentImageLock(env);
   const images = APP_IMAGE_ROLES.map((role) => ({ role, image: imageReference(env.images[role], lock[role]) }));
-  const job = buildReleaseImagePullJob(env, randomUUID().slice(0, 8), images);
+  const job = buildReleaseImagePullJob(env, randomUUID().slice(0, 8), [
+    ...images,
+    ...listServiceImagesToPull(env, lock),
+  ]);
   let last = "";
   const reportChange = (line: string): void => {
     if (line !== last) report((last = line));

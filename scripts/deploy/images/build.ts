@@ -38,8 +38,13 @@ export function localImageName(role: AppImageRole, tag: string): string {
 }
 
 /** Returns the arguments that add Chromium to the backend image, if the app's settings need it. */
-export function listChromiumBuildArguments({ tuning, app }: Environment): string[] {
-  const isUsed = [tuning.api, tuning.worker].some(usesBrowser) || Object.values(app?.jobs ?? {}).some(jobUsesBrowser);
+export function listChromiumBuildArguments({ tuning, app, services = {} }: Environment): string[] {
+  const backends = Object.values(services).filter(({ appImage }) => appImage === "backend");
+  const jobs = [
+    ...Object.values(app?.jobs ?? {}),
+    ...backends.map(({ secrets, settings }) => ({ secrets, tuning: settings })),
+  ];
+  const isUsed = [tuning.api, tuning.worker].some(usesBrowser) || jobs.some(jobUsesBrowser);
   return isUsed ? ["--build-arg", "BROWSER=chromium"] : [];
 }
 

@@ -1,4 +1,5 @@
 /** State shared by all `gvfx doctor` checks: one client per service, and the cached facts about each node. */
+import { listServiceJobs } from "../../../contracts/services";
 import type { OperatorCredentials } from "../../systems/credentials";
 import { ConsulClient } from "../../systems/consul/client";
 import { readDockerLogin } from "../../systems/docker-config";
@@ -105,6 +106,7 @@ export function createDoctorContext(
       readConsulAgent((script) => runScript(sshTarget(node), script, programOptions), {
         node,
         domain: env.consul.domain,
+        services: listServiceJobs(env).flatMap(({ registers }) => registers),
         listeners: (await facts(node)).listeners ?? [],
         token: credentials.consulToken,
       }),

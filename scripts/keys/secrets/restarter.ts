@@ -1,7 +1,6 @@
 /** Restarts jobs through Nomad's API, and observes them through Consul's health checks and the worker lease. */
 import { setTimeout as pause } from "node:timers/promises";
-import { servicesOf } from "../../../contracts/identity";
-import { SYSTEM_JOBS } from "../../../contracts/services";
+import { listJobConsulServices, SYSTEM_JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { pollUntil } from "../../command/poll";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../worker/lease-access";
@@ -45,7 +44,7 @@ export function createJobRestarter(connection: Connection): JobRestarter {
       const [allocations, registered, ...services] = await Promise.all([
         nomad.desiredAllocations(job),
         nomad.job(job),
-        ...servicesOf(job).map(passing),
+        ...listJobConsulServices(job, connection.env).map(passing),
       ]);
       if (!registered || registered.Stop) return [];
       // Match Consul service instances to allocations by id: Nomad includes the allocation's id in the service's id.

@@ -1,6 +1,7 @@
 /** Replaces secrets, and restarts exactly the jobs that read them, one replica at a time. */
 import { type Secret, type SecretDeclarations, SECRETS, buildSecretCatalog } from "../../../contracts/secrets";
-import { JOB_RECORDS, type JobName, JOBS, listDeployedJobNames } from "../../../contracts/services";
+import { DECLARED_SERVICE_PREFIX } from "../../../contracts/declared-services";
+import { DATA_PLANE_JOBS, JOB_RECORDS, type JobName, JOBS, listDeployedJobNames } from "../../../contracts/services";
 import type { Environment } from "../../../environments/schema";
 import { CommandInterrupted } from "../../command/errors";
 import { pollUntil } from "../../command/poll";
@@ -43,7 +44,14 @@ export interface JobRestarter {
 const RESTART_ORDER: readonly JobName[] = JOB_RECORDS.filter(({ runs }) => runs !== "periodic")
   .map(({ job }) => job)
   .sort((a, b) => Number(a === JOBS.worker) - Number(b === JOBS.worker));
-const isPeriodic = (job: JobName): boolean => !RESTART_ORDER.includes(job);
+
+/** Returns the jobs to restart, in order. The operator's services use the data plane, and the app may use them. */
+function orderForRestart(jobs: readonly JobName[]): JobName[] {
+  const builtIn = RESTART_ORDER.filter((job) => jobs.includes(job));
+  const stores = builtIn.filter((job) => DATA_PLANE_JOBS.includes(job));
+  return [...new Set([...stores, ...jobs.filter((job) => job.startsWith(DECLARED_SERVICE_PREFIX)), ...builtIn])];
+}
+const isPeriodic = (job: JobName): boolean => orderForRestart([job]).length === 0;
 
 /**
  * Maps each secret that holds a user name or key id to the secret that holds its password. User names are not rotated,
@@ -226,8 +234,7 @@ interface Replica {
   readonly count: number;
 }
 
-const listJobs = (replicas: readonly Replica[]): JobName[] =>
-  RESTART_ORDER.filter((job) => replicas.some((replica) => replica.job === job));
+const listJobs = (replicas: readonly Replica[]): JobName[] => orderForRestart(replicas.map(({ job }) => job));
 
 /**
  * Restarts jobs in rounds, one replica of each job per round. Until the last round, a service has replicas with a
@@ -240,13 +247,13 @@ class RollingRestart {
 
   async plan(jobs: readonly JobName[]): Promise<ProcedureStepSequence> {
     const { restarter, say } = this.options;
-    for (const job of RESTART_ORDER.filter((one) => jobs.includes(one))) {
+    for (const job of orderForRestart(jobs)) {
       const replicas = await restarter.listReplicas(job);
       if (replicas.length === 0) say(`${job}: not running; it reads the new value when it starts`);
       for (const [index, { id }] of replicas.filter((replica) => replica.id !== "").entries())
         this.replicas.push({ job, id, round: index + 1, count: replicas.length });
     }
-    // Sort by round, with the worker last. The sort is stable, so jobs stay in RESTART_ORDER within a round.
+    // Sort by round, with the worker last. The sort is stable, so jobs keep their order within a round.
     this.replicas.sort((a, b) => Number(a.job === JOBS.worker) - Number(b.job === JOBS.worker) || a.round - b.round);
     return this.replicas.map(({ job, id, round, count }) => ({
       id,

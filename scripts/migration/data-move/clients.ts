@@ -85,6 +85,8 @@ interface SnapshotOperations {
 export interface WorkerAndTrafficAssignment {
   readonly worker: string | undefined;
   readonly traffic: string | undefined;
+  /** The running jobs of `services` that have the app's databases, whoever owns the worker. @default none */
+  readonly writers?: readonly string[];
 }
 
 export interface DataMoveVerdictAndReport {

@@ -4,6 +4,7 @@ import { rm, statfs } from "node:fs/promises";
 import { dirname, join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../../contracts/kv";
+import { listServiceJobs } from "../../../contracts/services";
 import { resolveAppApiUrls } from "../../data/backfill/backfill-access";
 import { connectToPlatformStorage } from "../../data/convex/platform-storage";
 import { localDataPath, createConvexClients, type ConvexClients } from "../../data/convex/sides";
@@ -12,6 +13,7 @@ import { copySnapshotWithEmptiedTables } from "../../data/snapshot/reduce";
 import { omitCredentialVariables } from "../../systems/credentials";
 import { connectToProcedureClaimStore } from "../../procedure/open-claims";
 import type { Connection } from "../../systems/connection";
+import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { secretStoreName } from "../../systems/secret-store";
 import { findStoredSecret } from "../../systems/secrets";
 import { LEGACY_MACHINE_NAME } from "../../systems/machines";
@@ -80,6 +82,12 @@ export async function createDataMoveClients(
     });
   const [legacySide, platformSide] = await Promise.all([open("legacy"), open("nomad")]);
   const consul = connection.consul();
+  const keys = createDataMoveConsulClient(
+    consul.addresses,
+    consul.token,
+    kvPaths(env.nomad.namespace),
+    consul.transport,
+  );
   const storage = connectToPlatformStorage(connection, signal);
   return {
     host,
@@ -131,7 +139,8 @@ export async function createDataMoveClients(
       },
     },
     keys: {
-      ...createDataMoveConsulClient(consul.addresses, consul.token, kvPaths(env.nomad.namespace), consul.transport),
+      ...keys,
+      owners: async () => ({ ...(await keys.owners()), writers: await listRunningBackendServices(connection) }),
       hold: (move) => connectToProcedureClaimStore(connection, say).take("data-move", move),
       end: (move) => connectToProcedureClaimStore(connection).end(move),
     },
@@ -205,4 +214,11 @@ function reachableAlertUrl({ urls }: Connection, destination: string): string {
   } catch {
     return destination;
   }
+}
+
+async function listRunningBackendServices(connection: Connection): Promise<string[]> {
+  const writers = listServiceJobs(connection.env).filter(({ writes }) => writes === "app-data");
+  if (writers.length === 0) return [];
+  const running = await new NomadOperatorClient(connection.nomad("reader")).running();
+  return writers.map(({ job }) => job).filter((job) => running.some((allocation) => allocation.job === job));
 }

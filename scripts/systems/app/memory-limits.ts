@@ -37,7 +37,7 @@ interface MemoryPlan {
  * @param totalsMib total memory of each of `env.nodes`, in the same order
  */
 export function planAppMemoryLimits(
-  { nodes, resources, dataPlane }: Environment,
+  { nodes, resources, dataPlane, services = {} }: Environment,
   totalsMib: readonly number[],
 ): MemoryPlan {
   const current = APP_MEMORY_REQUIREMENTS.map((need) => {
@@ -49,7 +49,12 @@ export function planAppMemoryLimits(
       .filter(([key]) => !APP_MEMORY_REQUIREMENTS.some((need) => need.key === key))
       .filter(([key]) => name === dataPlane.node || !DATA_PLANE_RESOURCE_KEYS.includes(key))
       .map(([, { memory }]) => memory.mib);
-    return { name, totalMib: totalsMib[i], baseMib: reserved.memory.mib + OTHER_JOBS_MEMORY.mib + sum(others) };
+    // After a failover, one node runs every replica that needs no port of its own.
+    const own = Object.values(services)
+      .filter(({ volume }) => name === dataPlane.node || !volume)
+      .map(({ memory, port, replicas }) => memory.mib * (port ? 1 : replicas));
+    const baseMib = reserved.memory.mib + OTHER_JOBS_MEMORY.mib + sum([...others, ...own]);
+    return { name, totalMib: totalsMib[i], baseMib };
   });
   let spareMib =
     Math.min(...usage.map(({ totalMib, baseMib }) => totalMib - baseMib)) - sum(current.map((it) => it.currentMib));

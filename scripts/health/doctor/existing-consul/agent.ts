@@ -77,6 +77,8 @@ type NodeScriptRunner = (script: string) => Promise<string[]>;
 interface AgentInspectionOptions {
   readonly node: Pick<ProbedNode, "name" | "address">;
   readonly domain: string;
+  /** The Consul names of the environment's `services`. @default none */
+  readonly services?: readonly string[];
   readonly listeners: readonly ListeningSocket[];
   readonly token: string | undefined;
 }
@@ -130,7 +132,7 @@ function hasNetBindCapability(capabilities: string | undefined): boolean {
   return (Number.parseInt((capabilities ?? "0").slice(-4), 16) & (1 << 10)) !== 0;
 }
 
-function agentScript({ node, domain, listeners, token }: AgentInspectionOptions): string {
+function agentScript({ node, domain, services = [], listeners, token }: AgentInspectionOptions): string {
   const endpoints = (protocol: string, except: readonly number[]): string[] =>
     listeners
       .filter((listener) => listener.protocol === protocol && !except.includes(listener.port))
@@ -148,7 +150,10 @@ function agentScript({ node, domain, listeners, token }: AgentInspectionOptions)
     dns_endpoints: endpoints("udp", NON_DNS_PORTS).join(" "),
     dns_question: encodeDnsQuery(`consul.service.${domain}`),
     agent_rights: rights(["node", node.name, "write"]),
-    dns_rights: rights(["node", node.name, "read"], ...PLATFORM_SERVICES.map((s) => ["service", s, "read"] as const)),
+    dns_rights: rights(
+      ["node", node.name, "read"],
+      ...[...PLATFORM_SERVICES, ...services].map((s) => ["service", s, "read"] as const),
+    ),
   };
   return [
     ...Object.entries(settings).map(([name, value]) => `${name}=${quoteShellWord(value)}`),

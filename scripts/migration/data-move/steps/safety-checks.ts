@@ -94,7 +94,7 @@ export async function requireHostReachesTargetConvex(
     ]);
 }
 
-/** Returns a problem, with its fix, for each of Nomad's worker and API that is writing to the platform's Convex. */
+/** Returns a problem, with its fix, for each of Nomad's worker, API and services that is writing to the platform's Convex. */
 export function findNomadWritingToConvexProblems(
   owners: WorkerAndTrafficAssignment,
   { commands }: DataMoveSettings,
@@ -110,6 +110,10 @@ export function findNomadWritingToConvexProblems(
           `traffic goes to Nomad's API, which writes to the platform's Convex. Fix: send it to legacy first: ${commands.trafficBack}`,
         ]
       : []),
+    ...(owners.writers ?? []).map(
+      (job) =>
+        `${job} runs the backend image, and may write to the data being moved. Fix: remove its block from services and deploy app, until the move is done; its volume is kept`,
+    ),
   ];
 }
 
