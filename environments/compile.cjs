@@ -7,6 +7,17 @@ const { Script } = require("node:vm");
 /** An error in a source file. Its message is sufficient for the operator, without a stack trace. */
 class SourceError extends Error {}
 
+const COMPILE_DEFAULTS = {
+  bundle: true,
+  platform: "node",
+  format: "cjs",
+  target: "node20",
+  legalComments: "none",
+  metafile: true,
+  write: false,
+  logLevel: "silent",
+};
+
 /**
  * Bundles sources in memory with esbuild.
  * @param options esbuild options, merged over the common defaults
@@ -14,17 +25,7 @@ class SourceError extends Error {}
  */
 function compileSources(options) {
   try {
-    return require("esbuild").buildSync({
-      bundle: true,
-      platform: "node",
-      format: "cjs",
-      target: "node20",
-      legalComments: "none",
-      metafile: true,
-      write: false,
-      ...options,
-      logLevel: "silent",
-    });
+    return require("esbuild").buildSync({ ...COMPILE_DEFAULTS, ...options });
   } catch (error) {
     if (!Array.isArray(error.errors)) throw error;
     const lines = error.errors.map(
@@ -100,4 +101,4 @@ function formatLocation(path, line, column) {
   return `${relativePath.startsWith("..") ? path : relativePath}:${line}:${column}`;
 }
 
-module.exports = { compileSources, createModuleScript, runModuleScript, SourceError };
+module.exports = { COMPILE_DEFAULTS, compileSources, createModuleScript, runModuleScript, SourceError };

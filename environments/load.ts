@@ -23,6 +23,7 @@ import {
 } from "./conflicts";
 import { findSharedMachines, hasFirstClaim, type MachineClaim, parseMachineClaim } from "./shared-machines";
 import { staging } from "./staging";
+import { findSynthRequest } from "./synth-request";
 import { withDefaults } from "./with-defaults";
 
 /**
@@ -98,6 +99,14 @@ export function loadEnvironment(
   parse: EnvironmentParser = parseEnvironment,
 ): Environment {
   rejectCheckoutSubdirectory();
+  const environment = loadSelected(selector, parse);
+  const request = findSynthRequest();
+  return request?.lockFile !== undefined && request.name === environment.name
+    ? { ...environment, images: { ...environment.images, lockFile: request.lockFile } }
+    : environment;
+}
+
+function loadSelected(selector: string, parse: EnvironmentParser): Environment {
   const name = isEnvironmentFilePath(selector) ? LOCAL_FILE.exec(relative("", selector))?.[1] : selector;
   if (name !== undefined && existsSync(localEnvironmentFileName(name))) return loadLocalFile(name, parse);
   return isEnvironmentFilePath(selector) ? loadFromPath(selector, parse) : loadRegistered(selector, parse);

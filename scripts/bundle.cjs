@@ -19,7 +19,7 @@ const sha256 = (text) => createHash("sha256").update(text).digest("hex");
 
 /** Folders and files that a bundle depends on. Adding a file to one of the folders also invalidates the bundle. */
 const SOURCES = [
-  "main.ts",
+  "index.ts",
   "synth.ts",
   "bindings",
   "constructs",
@@ -33,6 +33,9 @@ const SOURCES = [
   "package-lock.json",
 ];
 
+/** Returns whether an entry point is the platform's main.ts or a project's. */
+const isApp = (entry) => entry === "main.ts" || entry.startsWith("..");
+
 /** Returns the paths of an entry point's source files, relative to the repository root. */
 function sourceFiles(entry) {
   const files = [];
@@ -45,7 +48,10 @@ function sourceFiles(entry) {
       else if (/\.(ts|mjs|cjs|json|sh|awk|css|html)$/.test(item.name)) files.push(child);
     }
   };
-  for (const source of [...SOURCES, ...(entry === "main.ts" ? ["scripts/bundle.cjs"] : ["scripts", "images"])]) {
+  for (const source of [
+    ...SOURCES,
+    ...(isApp(entry) ? ["scripts/bundle.cjs", "scripts/bundle-paths.cjs"] : ["scripts", "images"]),
+  ]) {
     if (!existsSync(join(root, source))) continue;
     if (/\.[a-z]+$/.test(source)) files.push(source);
     else walk(source);
@@ -79,31 +85,78 @@ function fileMetadataHash(paths) {
 }
 
 const BUNDLE_FOLDER = join(root, "dist", "bundle");
-const bundleName = (entry) => entry.replace(/[^a-z0-9]+/gi, "-").replace(/-ts$/, "");
+/** Several projects may share one installation of the platform, so the name of a project's bundle depends on its path. */
+const bundleName = (entry) =>
+  entry.startsWith("..")
+    ? `project-${sha256(entry).slice(0, 12)}`
+    : entry.replace(/[^a-z0-9]+/gi, "-").replace(/-ts$/, "");
+
+/** Returns whether an input of a bundle may be a file of the operator's, as opposed to a package's. */
+const isOutsidePackages = (path) => !resolve(root, path).split("/").includes("node_modules");
+
+/**
+ * Returns the inputs that need their real location, because `__dirname` in a bundle is the bundle's folder. The
+ * platform's sources allow for that. cdktf needs its location only for an archive asset, which it packs in a new process.
+ */
+function listLocationUsers(inputs) {
+  const aware = ["environments/source-root.ts", "environments/compile.cjs", "scripts/build/lazy-archiver.cjs"];
+  const isCdktf = (path) => path.includes("/node_modules/cdktf/");
+  const paths = inputs.filter((path) => !aware.includes(path)).map((path) => resolve(root, path));
+  const users = paths.filter(
+    (path) =>
+      /\.[cm]?[jt]sx?$/.test(path) &&
+      !isCdktf(path) &&
+      existsSync(path) &&
+      /\b(__dirname|__filename|import\.meta|require\.main|AssetType)\b/.test(readFileSync(path, "utf8")),
+  );
+  return users.length === 0 ? [] : [...users, ...paths.filter((path) => isCdktf(path) && path.endsWith("/fs.js"))];
+}
 
 /**
  * Bundles an entry point in memory.
  * @param sourcemap "external" also generates a source map, without changing the bundle's text
+ * @returns esbuild's inputs and output files, and whether the bundle contains absolute paths
  */
-const build = (entry, sourcemap) =>
-  compileSources({
+function build(entry, external, sourcemap) {
+  const options = {
     entryPoints: [join(root, entry)],
     absWorkingDir: root,
     outfile: join(BUNDLE_FOLDER, `${bundleName(entry)}.cjs`),
     minifySyntax: true,
     minifyWhitespace: true,
     sourcemap,
-    alias: { archiver: "./scripts/build/lazy-archiver.cjs" },
-    external: ["esbuild", "playwright-core", "cdktf-cli", "@babel/parser", "@viz-js/viz"],
+    alias: { archiver: "./scripts/build/lazy-archiver.cjs", "tv-goldviewfx-platform": root },
+    external: ["esbuild", "playwright-core", "cdktf-cli", "@babel/parser", "@viz-js/viz", ...external],
+  };
+  const { metafile, outputFiles } = compileSources(options);
+  const inputs = Object.keys(metafile.inputs);
+  const files = isApp(entry) ? listLocationUsers(inputs) : [];
+  if (files.length === 0) return { inputs, outputFiles };
+  const output = require("node:child_process").execFileSync(process.execPath, [join(__dirname, "bundle-paths.cjs")], {
+    input: JSON.stringify({ options, files }),
+    maxBuffer: Infinity,
   });
+  return { inputs, outputFiles: JSON.parse(output), location: root };
+}
+
+/** Returns the files that would change how an import of `path`, or the file itself, is compiled if they were added. */
+function listRivalFiles(path) {
+  const stem = path.replace(/\.\w+$/, "");
+  const stems = basename(stem) === "index" ? [stem, dirname(stem)] : [stem];
+  return [
+    ...stems.flatMap((name) => [".tsx", ".ts", ".js"].map((extension) => name + extension)),
+    ...["tsconfig.json", "package.json"].map((name) => join(dirname(path), name)),
+  ];
+}
 
 /**
  * Returns an up-to-date bundle of `entry`: its path, its text, and the hashes of the text and of the sources. The
  * cached bundle is reused if the sources' metadata or, failing that, their content is unchanged.
  * @param {string} entry path relative to the repository root, for example "main.ts"
+ * @param {string[]} external further packages to leave out of the bundle
  * @throws SourceError if the sources cannot be bundled
  */
-function freshBundle(entry) {
+function freshBundle(entry, external = []) {
   const file = join(BUNDLE_FOLDER, `${bundleName(entry)}.cjs`);
   const recordFile = join(BUNDLE_FOLDER, `${bundleName(entry)}.json`);
   const files = sourceFiles(entry);
@@ -113,7 +166,8 @@ function freshBundle(entry) {
   if (existsSync(file) && existsSync(recordFile)) {
     const record = JSON.parse(readFileSync(recordFile, "utf8"));
     const text = readFileSync(file);
-    if (record.bundle === sha256(text) && record.packages === fileMetadataHash(record.packageFiles)) {
+    const isMoved = record.location !== undefined && record.location !== root;
+    if (!isMoved && record.bundle === sha256(text) && record.packages === fileMetadataHash(record.packageFiles)) {
       if (record.sourceStamps === sourceStamps) return { file, text, hash: record.bundle, sources: record.sources };
       if (record.sources === sourcesHash(files)) {
         writeRecord(record);
@@ -122,15 +176,19 @@ function freshBundle(entry) {
     }
   }
   const sources = sourcesHash(files);
-  const { metafile, outputFiles } = build(entry);
-  // Inputs outside the source list, such as npm packages, are tracked only by their file metadata.
-  const packageFiles = Object.keys(metafile.inputs)
-    .filter((path) => !files.includes(path))
-    .sort();
-  const text = Buffer.from(outputFiles[0].contents);
+  const began = Date.now();
+  const { inputs, outputFiles, location } = build(entry, external);
+  // Inputs outside the source list, such as npm packages and the operator's files, are tracked only by their metadata.
+  const others = inputs.filter((path) => !files.includes(path));
+  const own = others.filter(isOutsidePackages);
+  const rivals = own.flatMap(listRivalFiles).filter((path) => !files.includes(path));
+  const packageFiles = [...new Set([...others, ...rivals])].sort();
+  const packages = fileMetadataHash(packageFiles);
+  const wasEdited = own.some((path) => !(statSync(`${root}/${path}`, { throwIfNoEntry: false })?.ctimeMs < began));
+  const text = Buffer.from(outputFiles[0].contents ?? outputFiles[0].text);
   const hash = sha256(text);
   writeCacheFile(file, text);
-  writeRecord({ sources, packageFiles, packages: fileMetadataHash(packageFiles), bundle: hash });
+  writeRecord({ sources, packageFiles, packages: wasEdited ? "outdated" : packages, bundle: hash, location });
   return { file, text, hash, sources };
 }
 
@@ -182,7 +240,7 @@ function run(entry) {
     runModuleScript(
       script,
       file,
-      () => build(entry, "external").outputFiles.find(({ path }) => path.endsWith(".map")).text,
+      () => build(entry, [], "external").outputFiles.find(({ path }) => path.endsWith(".map")).text,
     );
     if (cachedData === undefined || script.cachedDataRejected)
       process.once("exit", () => saveCodeCache(cacheFile, script.createCachedData()));

@@ -1,7 +1,10 @@
 "use strict";
-// The "app" command in cdktf.json. Synthesizes all stacks to CDKTF_OUTDIR (cdktf.out). It is CommonJS, which Node
-// starts faster. Stack traces are disabled because cdktf captures one for every token, which costs a tenth of the synth
-// time, and has no option to turn that off.
+// The "app" command in cdktf.json. Runs the project's main.ts, which synthesizes to CDKTF_OUTDIR (cdktf.out). It is
+// CommonJS, which Node starts faster. Stack traces are disabled because cdktf captures one for every token, which costs
+// a tenth of the synth time, and has no option to turn that off.
 if (!process.env.GVFX_STACK_TRACES) Error.captureStackTrace = () => undefined;
 
-require("./bundle.cjs").run("main.ts");
+const { dirname, relative } = require("node:path");
+
+const root = dirname(__dirname);
+require("./bundle.cjs").run(relative(root, require("./systems/terraform/project-main.cjs").findProjectMain(root)));

@@ -1,11 +1,13 @@
 /** Declares the platform's four Terraform stacks in deployment order, with their policy checks (guardrails). */
-import { Annotations, type App } from "cdktf";
+import { Annotations, type App, type TerraformStack } from "cdktf";
 import { Guardrails } from "../constructs/guardrails/guardrails";
 import { requireSecretsDelivered } from "../constructs/jobs/secret-delivery";
 import { recordImageVersions } from "../constructs/nomad/image-versions";
 import { listJobSpecs } from "../constructs/nomad/job";
+import { adoptOwnStacks } from "../constructs/state/own-stacks";
 import type { ImageLock } from "../contracts/images";
-import type { Rotation } from "../contracts/rotation";
+import { findReviewContext } from "../contracts/review-context";
+import { INITIAL_KEY_ROTATION_STATE, type Rotation } from "../contracts/rotation";
 import { buildSecretCatalog } from "../contracts/secrets";
 import { requireNoCredentials } from "../environments/credentials";
 import { readCaFile, readEnvironmentImageLock, readKeyRotationFile } from "../environments/files";
@@ -18,6 +20,14 @@ import { DataPlaneStack } from "./data-plane";
 import { FoundationStack } from "./foundation";
 import { LabStack } from "./lab";
 
+/** The platform's stacks, in deployment order. Each accepts further resources. */
+export interface PlatformStacks {
+  readonly foundation: TerraformStack;
+  readonly dataPlane: TerraformStack;
+  readonly app: TerraformStack;
+  readonly cutover: TerraformStack;
+}
+
 /**
  * Declares an environment's stacks in `app`, and applies the guardrails to all of its stacks, including those added
  * earlier or later.
@@ -25,13 +35,13 @@ import { LabStack } from "./lab";
 export function declareStacks(
   app: App,
   environment: Environment,
-  images: ImageLock = readEnvironmentImageLock(environment),
-  rotation: Rotation = readKeyRotationFile(environment),
-): void {
+  images: ImageLock = findReviewContext(app)?.images ?? readEnvironmentImageLock(environment),
+  rotation: Rotation = findReviewContext(app) ? INITIAL_KEY_ROTATION_STATE : readKeyRotationFile(environment),
+): PlatformStacks {
   requireNoCredentials(environment);
   // A lab has a fifth stack, which creates its machines.
   const lab = environment.lab && new LabStack(app, "lab", { environment, lab: environment.lab });
-  const ca = readCaFile(environment);
+  const ca = findReviewContext(app) ? undefined : readCaFile(environment);
   const foundation = new FoundationStack(app, "foundation", { environment, rotation, lab: lab?.login, deployed: !!ca });
   if (lab) foundation.addDependency(lab);
   // If the CA certificate is already known, embed it in each stack. Otherwise use a cross-stack reference to
@@ -64,4 +74,7 @@ export function declareStacks(
     secrets: buildSecretCatalog(environment),
     pairsOverridden: environment.markets.bingxOverride !== undefined,
   });
+  for (const stack of [foundation, ...jobStacks]) stack.markDeclared();
+  adoptOwnStacks(app, environment);
+  return { foundation, dataPlane, app: application, cutover };
 }

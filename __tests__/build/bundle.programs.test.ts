@@ -20,6 +20,7 @@ const root = join(__dirname, "..", "..");
 const copy = mkdtempSync(join(tmpdir(), "gvfx-bundle-"));
 for (const entry of [
   "main.ts",
+  "index.ts",
   "synth.ts",
   "bindings",
   "constructs",

@@ -32,8 +32,8 @@ test("the scripts in images/ import no project file from outside that folder", (
   expect(listLoadedFiles(programs).sort()).toEqual(programs.sort());
 });
 
-test("main.ts contains no property assignment other than to process.exitCode", () => {
-  expect(readFileSync("main.ts", "utf8").match(/\w+(\.\w+)+(?= \W*= )/g)).toEqual(["process.exitCode"]);
+test("gvfx loads neither main.ts nor the root export, so that an error in them cannot block a command", () => {
+  expect(listLoadedFiles(["scripts/gvfx.ts"]).filter((file) => ["main.ts", "index.ts"].includes(file))).toEqual([]);
 });
 
 test("the source of the foundation stack contains no reference to the lab (the local test environment)", () => {

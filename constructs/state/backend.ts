@@ -8,18 +8,12 @@ import {
 } from "cdktf";
 import type { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
-
-/**
- * Path to the project root from cdktf.out/stacks/<stack>, where cdktf runs Terraform. A relative path keeps the output
- * machine-independent.
- */
-const PROJECT_ROOT_FROM_STACK = "../../..";
+import { localStatePath } from "./state-location";
 
 export function configureBackend(stack: TerraformStack, backend: Environment["backend"]): void {
   const id = stack.node.id;
   if (backend.kind === "local") {
-    const folder = backend.folder.startsWith("/") ? backend.folder : `${PROJECT_ROOT_FROM_STACK}/${backend.folder}`;
-    new LocalBackend(stack, { path: `${folder}/${id}.tfstate` });
+    new LocalBackend(stack, { path: localStatePath(backend.folder, id) });
     return;
   }
   new HcpBackend(stack, {

@@ -5,9 +5,8 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { ProblemError } from "../../contracts/problem";
-import { STACK_IDS } from "../../contracts/stacks";
 import type { Environment } from "../../environments/schema";
-import { stackFiles } from "./output-folder";
+import { listStackIds, stackFiles } from "./output-folder";
 import { requireHarmlessShellSettings } from "./shell-settings";
 import { requireNoStrayFiles, STACK_FILES } from "./stack-guard";
 
@@ -34,7 +33,7 @@ export function requireJsonOutput(variables: Variables): void {
 export function guardCdktfCli(env: Environment, outdir: string, variables: Variables): void {
   if (!isCdktfCli(variables)) return;
   requireHarmlessShellSettings(env, variables);
-  for (const stack of STACK_IDS) {
+  for (const stack of listStackIds(outdir)) {
     const folder = join(outdir, "stacks", stack);
     requireNoStrayFiles(folder);
     if (env.backend.kind === "local") requireDefaultWorkspace(folder);
@@ -48,6 +47,7 @@ const GENERATED_FILES: readonly string[] = [
   ".terraform.lock.hcl",
   ".gitignore",
   "plan",
+  "assets",
 ];
 
 /**

@@ -10,12 +10,12 @@ import { STACK_IDS } from "../../contracts/stacks";
 import { gvfxInvocation } from "../../environments/invocation";
 import { outputFolder } from "../../environments/output";
 import type { Environment } from "../../environments/schema";
+import { findSynthRequest } from "../../environments/synth-request";
 import { readCachedBackend } from "./initialization";
-
-type StackId = (typeof STACK_IDS)[number];
+import { listStackIds } from "./output-folder";
 
 export interface UnmigratedLocalState {
-  readonly stack: StackId;
+  readonly stack: string;
   readonly file: string;
 }
 
@@ -36,8 +36,15 @@ function formerStateFolders(env: Environment, stack: string): string[] {
   const outdir = outputFolder(env.name);
   const { data } = localBackendSchema.safeParse(readCachedBackend(outdir, stack));
   const remembered = data && relative("", dirname(resolve(outdir, "stacks", stack, data.config.path)));
-  return [...new Set([...(remembered === undefined ? [] : [remembered]), join(".gvfx", "state", env.name)])];
+  const isFormer = remembered !== undefined && (STACK_IDS.some((id) => id === stack) || holdsPlatformState(remembered));
+  return [...new Set([...(isFormer ? [remembered] : []), join(".gvfx", "state", env.name)])];
 }
+
+/** Tells the environment's folder from one that a stack of the operator's has chosen, where its state stays. */
+const holdsPlatformState = (folder: string): boolean =>
+  ["", MOVED_STATE_SUFFIX].some((suffix) => existsSync(join(folder, `foundation.tfstate${suffix}`)));
+
+const listStacks = (env: Environment): string[] => listStackIds(outputFolder(env.name)).filter((id) => id !== "lab");
 
 function isEmptyState(file: string): boolean {
   const text = readFileSync(file, "utf8");
@@ -51,7 +58,7 @@ function isEmptyState(file: string): boolean {
 
 /** Returns each stack's non-empty local state file, if it has one. @param folder an additional folder to search */
 export function findUnmigratedLocalStates(env: Environment, folder?: string): UnmigratedLocalState[] {
-  return STACK_IDS.flatMap((stack) => {
+  return listStacks(env).flatMap((stack) => {
     const files = [...(folder === undefined ? [] : [folder]), ...formerStateFolders(env, stack)].map((at) =>
       join(at, `${stack}.tfstate`),
     );
@@ -65,7 +72,7 @@ export function findUnmigratedLocalStates(env: Environment, folder?: string): Un
  * @param folder an additional folder to search
  */
 export function findLeftoverStateFiles(env: Environment, folder?: string): string[] {
-  const copies = STACK_IDS.flatMap((stack) =>
+  const copies = listStacks(env).flatMap((stack) =>
     [...(folder === undefined ? [] : [folder]), ...formerStateFolders(env, stack)]
       .filter((at) => existsSync(at))
       .flatMap((at) =>
@@ -84,7 +91,8 @@ export function findLeftoverStateFiles(env: Environment, folder?: string): strin
  * @throws Error that names the command for moving the states
  */
 export function requireExistingState(env: Environment, stack?: string): void {
-  if (env.backend.kind !== "hcp") return;
+  // gvfx checks before it runs Terraform, and must be able to synthesize the stacks whose states it moves.
+  if (env.backend.kind !== "hcp" || findSynthRequest()) return;
   const files = findUnmigratedLocalStates(env).flatMap((former) =>
     stack === undefined || former.stack === stack ? [former.file] : [],
   );

@@ -1,7 +1,18 @@
 /** Manages an environment's output directory, which contains its synthesized stacks and Terraform's working files. */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmdirSync, rmSync } from "node:fs";
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+} from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
 import { writeFileAtomically } from "../../contracts/atomic-file";
+import { STACK_IDS } from "../../contracts/stacks";
 import { CDKTF_FOLDER, outputFolder } from "../../environments/output";
 
 /**
@@ -48,11 +59,45 @@ export function resolveOutputFolder(environment: string, cdktfOutdir?: string): 
 function replaceStacks(from: string, to: string): void {
   const files = stackFiles(from);
   for (const obsolete of stackFiles(to).filter((file) => !files.includes(file))) rmSync(join(to, obsolete));
-  for (const file of [...files, MANIFEST]) {
-    if (existsSync(join(to, file)) && readFileSync(join(to, file)).equals(readFileSync(join(from, file)))) continue;
-    mkdirSync(dirname(join(to, file)), { recursive: true });
-    renameSync(join(from, file), join(to, file));
+  for (const folder of files.map((file) => dirname(file))) replaceAssets(join(from, folder), join(to, folder));
+  for (const file of [...files, MANIFEST]) moveIfChanged(from, to, file);
+}
+
+/** Moves a stack's TerraformAssets and local modules into place. Unchanged files are left alone, as for the stack. */
+function replaceAssets(from: string, to: string): void {
+  const [added, old] = [listAssets(from), listAssets(to)];
+  for (const [path, isFolder] of old)
+    if (added.get(path) !== isFolder) rmSync(join(to, path), { recursive: true, force: true });
+  for (const [path, isFolder] of added) {
+    if (isFolder) mkdirSync(join(to, path), { recursive: true });
+    else moveIfChanged(from, to, path);
   }
+}
+
+/** Maps each path in a stack's assets folder, parents first, to whether it is a folder. */
+function listAssets(folder: string, path = "assets"): Map<string, boolean> {
+  const stat = lstatSync(join(folder, path), { throwIfNoEntry: false });
+  if (!stat?.isDirectory()) return new Map(stat ? [[path, false]] : []);
+  const children = readdirSync(join(folder, path)).flatMap((name) => [...listAssets(folder, join(path, name))]);
+  return new Map([[path, true], ...children]);
+}
+
+function moveIfChanged(from: string, to: string, file: string): void {
+  const [source, target] = [join(from, file), join(to, file)];
+  if (isSameFile(source, target)) return;
+  mkdirSync(dirname(target), { recursive: true });
+  renameSync(source, target);
+}
+
+function isSameFile(a: string, b: string): boolean {
+  const [first, second] = [a, b].map((file) => lstatSync(file, { throwIfNoEntry: false }));
+  if (!first?.isFile() || !second?.isFile()) return false;
+  return (first.mode & 0o100) === (second.mode & 0o100) && readFileSync(a).equals(readFileSync(b));
+}
+
+/** Returns the IDs of the platform's stacks, followed by those of the other stacks that are synthesized in `outdir`. */
+export function listStackIds(outdir: string): string[] {
+  return [...new Set([...STACK_IDS, ...stackFiles(outdir).map((file) => basename(dirname(file)))])];
 }
 
 /** Returns the paths of the stacks' cdk.tf.json files, relative to the output directory. */

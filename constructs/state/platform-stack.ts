@@ -2,6 +2,7 @@
 import {
   DefaultTokenResolver,
   StringConcat,
+  TerraformElement,
   TerraformLocal,
   TerraformOutput,
   type TerraformOutputConfig,
@@ -9,6 +10,7 @@ import {
   TerraformStack,
   Tokenization,
 } from "cdktf";
+import type { IConstruct } from "constructs";
 import { withFastTokenResolution } from "./token-resolution";
 
 /**
@@ -18,17 +20,25 @@ import { withFastTokenResolution } from "./token-resolution";
 export class CrossStackLocal extends TerraformLocal {}
 
 /**
- * A stack that searches only its providers and `CrossStackLocal` locals for cross-stack references. By default, cdktf
- * resolves every element an extra time to find them, which takes a quarter of synth time. Providers are searched
- * because they receive the CA certificate from another stack. `danglingReferences` fails the synth if a reference
- * occurs anywhere else.
+ * A stack that searches only its providers, `CrossStackLocal` locals and the operator's additions for cross-stack
+ * references. By default, cdktf resolves every element an extra time to find them, which takes a quarter of synth time.
+ * Providers are searched because they receive the CA certificate from another stack. `danglingReferences` fails the
+ * synth if a reference occurs anywhere else.
  */
 export abstract class PlatformStack extends TerraformStack {
+  private declared: ReadonlySet<IConstruct> | undefined;
+
+  /** Marks the platform's part of the stack as complete. Later elements are the operator's. */
+  markDeclared(): void {
+    this.declared = new Set(this.node.findAll());
+  }
+
   override prepareStack(): void {
     this.ensureBackendExists();
     const resolver = new DefaultTokenResolver(new StringConcat());
     for (const element of this.node.findAll()) {
-      if (TerraformProvider.isTerraformProvider(element) || element instanceof CrossStackLocal)
+      const isAdded = this.declared?.has(element) === false && TerraformElement.isTerraformElement(element);
+      if (isAdded || TerraformProvider.isTerraformProvider(element) || element instanceof CrossStackLocal)
         Tokenization.resolve(element.toTerraform(), { scope: this, resolver, preparing: true });
     }
   }

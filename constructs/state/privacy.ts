@@ -5,10 +5,13 @@
 import { chmodSync, existsSync, mkdirSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { excludeNames, ignoreInFolder, ignoreOwnFolder, requireUntracked } from "../../contracts/git-ignore";
-import { STACK_IDS } from "../../contracts/stacks";
 import { outputFolder } from "../../environments/output";
 import type { Environment } from "../../environments/schema";
 import { RUNS_IN_SOURCE_CHECKOUT } from "../../environments/source-root";
+import { listStackIds } from "./output-folder";
+
+/** Returns where cdktf keeps the state of a stack that has no backend, relative to the project's root. */
+export const defaultStateFile = (stack: string): string => `terraform.${stack}.tfstate`;
 
 const isStateFile = (name: string): boolean => name.includes(".tfstate");
 
@@ -25,8 +28,11 @@ export function makeStatesPrivate({ name, backend }: Environment, outdir = outpu
     // Restrict the directory only if it holds just state files and dotfiles, because it may be the Git checkout.
     if (readdirSync(states).every((file) => isStateFile(file) || file.startsWith("."))) chmodSync(states, 0o700);
   });
+  const stacks = ignoreAccessErrors(() => listStackIds(outdir)) ?? [];
+  for (const file of stacks.map(defaultStateFile).flatMap((state) => [state, `${state}.backup`]))
+    ignoreAccessErrors(() => chmodSync(file, 0o600));
   // Terraform writes errored.tfstate beside the stack when the backend fails.
-  for (const folder of [states, ...STACK_IDS.map((stack) => join(outdir, "stacks", stack))])
+  for (const folder of [states, ...stacks.map((stack) => join(outdir, "stacks", stack))])
     for (const file of ignoreAccessErrors(() => readdirSync(folder, { withFileTypes: true })) ?? [])
       if (file.isFile() && isStateFile(file.name)) ignoreAccessErrors(() => chmodSync(join(folder, file.name), 0o600));
 }
@@ -54,13 +60,14 @@ export const FOREIGN_SECRET_FILES: readonly string[] = [
  * @throws ProblemError if git tracks one
  */
 export function keepStatesOutOfGit({ backend }: Environment, outdir: string): void {
-  const stacks = STACK_IDS.map((stack) => join(outdir, "stacks", stack)).filter((folder) => existsSync(folder));
+  const ids = listStackIds(outdir);
+  const stacks = ids.map((stack) => join(outdir, "stacks", stack)).filter((folder) => existsSync(folder));
   // The operator's own files may share a state folder or an `--output` folder, so neither is ignored as a whole.
   ignoreAccessErrors(() => ignoreOwnFolder(outdir) || stacks.forEach((folder) => ignoreInFolder(folder, "*")));
   if (!RUNS_IN_SOURCE_CHECKOUT) ignoreAccessErrors(() => excludeNames(".", FOREIGN_SECRET_FILES));
   if (backend.kind === "local") {
     ignoreAccessErrors(() => ignoreOwnFolder(backend.folder) || ignoreInFolder(backend.folder, "*.tfstate*"));
-    requireUntracked(backend.folder, ...STACK_IDS.map((stack) => `${stack}.tfstate*`));
+    requireUntracked(backend.folder, ...ids.map((stack) => `${stack}.tfstate*`));
   }
   requireUntracked(outdir, "stacks/*/errored.tfstate", "stacks/*/plan");
 }

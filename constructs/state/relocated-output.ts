@@ -13,8 +13,10 @@ import { isStateEmpty } from "./missing-state";
 import { STACK_FILES } from "./stack-guard";
 
 interface StateReferences {
-  readonly data?: { readonly terraform_remote_state?: Record<string, { readonly config: { readonly path: string } }> };
-  readonly terraform: { readonly backend: { readonly local: { readonly path: string } } };
+  readonly data?: {
+    readonly terraform_remote_state?: Record<string, { readonly backend: string; readonly config: { path: string } }>;
+  };
+  readonly terraform: { readonly backend?: { readonly local?: { readonly path: string } } };
 }
 
 /** Writes state_override.tf.json into a stack's folder, or removes it if the relative state paths already work. */
@@ -35,12 +37,13 @@ function buildStatePathOverride({ name, backend }: Environment, folder: string):
   if (root === realpathSync(".") || (isDeployedFrom(root) && !isDeployedFrom("."))) return undefined;
   const anchor = ({ path }: { path: string }) => ({ path: resolve(outputFolder(name), "stacks", "stack", path) });
   const { terraform, data } = JSON.parse(readFileSync(join(folder, "cdk.tf.json"), "utf8")) as StateReferences;
-  const remoteStates = Object.entries(data?.terraform_remote_state ?? {}).map(([id, { config }]) => [
-    id,
-    { backend: "local", config: anchor(config) },
-  ]);
+  // A stack of the operator's may have, or read, another kind of backend.
+  const remoteStates = Object.entries(data?.terraform_remote_state ?? {})
+    .filter(([, state]) => state.backend === "local" && !state.config.path.includes("${"))
+    .map(([id, { config }]) => [id, { backend: "local", config: anchor(config) }]);
+  const local = terraform.backend?.local;
   return {
-    terraform: { backend: { local: anchor(terraform.backend.local) } },
+    ...(local && { terraform: { backend: { local: anchor(local) } } }),
     ...(remoteStates.length > 0 && { data: { terraform_remote_state: Object.fromEntries(remoteStates) } }),
   };
 }

@@ -15,6 +15,7 @@ const EXEMPT = {
   "the CLI reads and filters its output": ["systems/terraform/supervisor.cjs"],
   "they run when the CLI cannot load, and print only about the operator's own files": [
     "bundle.cjs",
+    "bundle-paths.cjs",
     "trading/emergency/fallbacks.mjs",
   ],
   "they are development tools": ["build/", "lab/images.mjs", "migration/data-move/bench.ts"],

@@ -23,6 +23,7 @@ const EXEMPT = {
     "scripts/release/function-packages.ts",
     "scripts/systems/convex/instance.ts",
     "scripts/systems/terraform/supervisor.cjs",
+    "scripts/systems/terraform/synth-process.ts",
   ],
   "the files are a backup's input, which is read only after the step has reported success": [
     "runtime/backup/cluster-snapshots.ts",

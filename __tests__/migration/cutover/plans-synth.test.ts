@@ -5,6 +5,7 @@
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { loadEnvironment } from "../../../environments/load";
 import { createStackChangeDetector } from "../../../scripts/migration/cutover/adapters/plans";
 
 const home = process.cwd();
@@ -20,7 +21,7 @@ afterEach(() => {
 
 test("the CDKTF stacks are synthesized only once, before the first Terraform plan", async () => {
   const app = join("cdktf.out", "stacks", "app", "cdk.tf.json");
-  const hasChanges = createStackChangeDetector("production", { hasChanges: async () => existsSync(app) });
+  const hasChanges = createStackChangeDetector(loadEnvironment(), { hasChanges: async () => existsSync(app) });
   expect(await hasChanges("app")).toBe(true);
   rmSync(app);
   expect(await hasChanges("app")).toBe(false);
@@ -29,7 +30,10 @@ test("the CDKTF stacks are synthesized only once, before the first Terraform pla
 test("CDKTF synthesis runs in a child process; if it fails, its error is reported and no Terraform plan runs", async () => {
   writeFileSync("gvfx.broken.ts", "throw new Error(`read by a child of ${process.ppid}.`);");
   const terraform = { hasChanges: jest.fn() };
-  const error = await createStackChangeDetector("broken", terraform)("app").catch(String);
+  const error = await createStackChangeDetector(
+    { ...loadEnvironment(), name: "broken" },
+    terraform,
+  )("app").catch(String);
   expect(error).toContain(`read by a child of ${process.pid}.`);
   expect(error).not.toContain("synth.cjs");
   expect(terraform.hasChanges).not.toHaveBeenCalled();

@@ -11,7 +11,7 @@ import type { CommandIo } from "../../command/io";
 import { gvfxInvocation } from "../../command/invocation";
 import { replaceFile } from "../../systems/replace-file";
 import { checkPrerequisites } from "./prerequisites";
-import { readSynthesizedStacks } from "../../systems/terraform/manifest";
+import { synthesizeUncached } from "../../systems/terraform/synth-cache";
 import {
   renderPrerequisitesText,
   renderPreviewText,
@@ -52,17 +52,13 @@ async function runPreview(task: CommandContext, terminal: TerminalTextOptions, a
   const environment = task.env;
   // Check the installed programs concurrently with synthesis.
   const pendingReport = checkPrerequisites(environment, task.variables);
-  // Imported lazily: loading cdktf takes longer than any other command takes to run.
-  const [{ synthesizeInPlace }, { buildPlatformModel: platformModel }, { renderPreviewPage }] = await Promise.all([
-    import("../../../synth"),
+  // Imported lazily, so that other commands start faster.
+  const [{ stacks }, { buildPlatformModel: platformModel }, { renderPreviewPage }] = await Promise.all([
+    synthesizeUncached(environment),
     import("./model"),
     import("./page"),
   ]);
-  const model = platformModel(
-    environment,
-    readEnvironmentImageLock(environment),
-    readSynthesizedStacks(synthesizeInPlace(environment)),
-  );
+  const model = platformModel(environment, readEnvironmentImageLock(environment), stacks);
   const page = await renderPreviewPage(model);
   allowInDryRun("requested", () => replaceFile(PREVIEW_PAGE_PATH, page));
 

@@ -218,7 +218,7 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
     plans: (stepSignal) =>
       checkStacksForChanges({
         stacks: STACK_IDS,
-        hasChanges: createStackChangeDetector(env.name, new Terraform(env)),
+        hasChanges: createStackChangeDetector(env, new Terraform(env)),
         signal: stepSignal,
       }),
     convexUrl: dataMove.convexUrl.replace(/\/+$/, ""),

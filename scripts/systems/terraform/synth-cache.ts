@@ -1,29 +1,29 @@
 /**
- * Synthesizes an environment's stacks into its output folder, reusing the previous output if the inputs are unchanged.
+ * Synthesizes the project's stacks into the environment's output folder. The operator's own app may read anything, so it
+ * runs every time. The unmodified main.ts has known inputs: it is cached, and needs no second process.
  */
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { keepStatesOutOfGit } from "../../../constructs/state/privacy";
+import { installStacks } from "../../../constructs/state/working-directories";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { SOURCE_ROOT } from "../../../environments/source-root";
 import { parseJson } from "../../command/json";
 import { allowInDryRun } from "../../command/write-guard";
 import { replaceFile } from "../replace-file";
-import { readSynthesizedStacks, type SynthesizedStack } from "./manifest";
+import { readSynthesizedStacks } from "./manifest";
+import { findProjectApp } from "./project-app";
+import { synthesizeInChildProcess, type SynthResult } from "./synth-process";
 
-export interface SynthResult {
-  readonly stacks: Readonly<Record<string, SynthesizedStack>>;
-  /** Number of guardrails (policy checks on the stacks) that passed. */
-  readonly held: number;
-}
+export type { SynthResult };
 
 const recordSchema = z.object({ inputs: z.string(), texts: z.string(), held: z.number() });
 
 /**
- * Synthesizes the stacks, unless the cached output is up to date.
+ * Synthesizes the stacks of the project's app, unless the cached output is up to date.
  * @param sources hash of the running source code, used in the cache key.
  * @default GVFX_BUNDLE; without a hash, nothing is cached
  * @throws Error when a guardrail is violated
@@ -32,6 +32,9 @@ export async function synthesizeCached(
   environment: Environment,
   sources = process.env.GVFX_BUNDLE,
 ): Promise<SynthResult> {
+  const app = findProjectApp();
+  if (!app.isStock) return synthesizeUncached(environment, app);
+
   const folder = outputFolder(environment.name);
   const record = join(".gvfx", `${folder}.synthesized.json`);
   const inputs =
@@ -54,15 +57,25 @@ export async function synthesizeCached(
     }
   }
 
-  // Import lazily: cdktf takes longer to load than everything else combined.
-  const { guardrailCount, synthesizeInPlace } = await import("../../../synth");
-  // Read the stacks before they reach the output folder, where another command may replace them.
-  let stacks: SynthResult["stacks"] = {};
-  synthesizeInPlace(environment, undefined, undefined, (outdir) => (stacks = readSynthesizedStacks(outdir)));
-  const held = guardrailCount();
+  const { stacks, held } = await synthesizeUncached(environment, app);
   if (inputs !== undefined)
     allowInDryRun("cache", () => replaceFile(record, JSON.stringify({ inputs, texts: hashStacks(stacks), held })));
   return { stacks, held };
+}
+
+/** Synthesizes the stacks of the project's app. @throws Error when the app fails, as when a guardrail is violated */
+export async function synthesizeUncached(environment: Environment, app = findProjectApp()): Promise<SynthResult> {
+  if (!app.isStock) return synthesizeInChildProcess(environment, app);
+  // Import lazily: cdktf takes longer to load than everything else combined.
+  const { guardrailCount, synthesize } = await import("../../../synth");
+  // Read the stacks before they reach the output folder, where another command may replace them.
+  let stacks: SynthResult["stacks"] = {};
+  const write = (outdir: string): void => {
+    synthesize(environment, outdir);
+    stacks = readSynthesizedStacks(outdir);
+  };
+  installStacks(environment, write, process.env);
+  return { stacks, held: guardrailCount() };
 }
 
 function readStacksIfComplete(folder: string): SynthResult["stacks"] | undefined {

@@ -1,28 +1,109 @@
-/**
- * Synthesizes the stacks in a child process. Synthesis blocks the event loop for many seconds, which would keep this
- * process from renewing its locks.
- */
+/** Synthesizes the stacks by running the project's app in a child process, and checks what it wrote. */
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { usesEnvironmentBackend } from "../../../constructs/state/state-location";
+import { installStacks } from "../../../constructs/state/working-directories";
+import { ProblemError } from "../../../contracts/problem";
+import { STACK_IDS } from "../../../contracts/stacks";
 import { getGvfxEnvValue } from "../../../environments/load";
-import { outputFolder } from "../../../environments/output";
-import { SOURCE_ROOT } from "../../../environments/source-root";
+import type { Environment } from "../../../environments/schema";
+import { CHECKED_FILE } from "../../../environments/synth-request";
 import { allowInDryRun } from "../../command/write-guard";
 import { run, RunFailed } from "../run";
+import { readSynthesizedStacks, type SynthesizedStack } from "./manifest";
+import { buildAppVariables, findProjectApp, type ProjectApp } from "./project-app";
+
+export interface SynthResult {
+  readonly stacks: Readonly<Record<string, SynthesizedStack>>;
+  /** Number of guardrails (policy checks on the stacks) that passed. */
+  readonly held: number;
+}
 
 /**
- * Synthesizes the stacks in a child process, which reloads the sources and the environment file from disk.
- * @param name an environment that this process has loaded
- * @throws Error with the synth's own message, for example when a guardrail is violated
+ * Runs the project's app, and moves its stacks into the environment's output folder. The app writes to an empty folder,
+ * so that earlier stacks cannot pass for its result. It loads the environment from disk, except for `images.lockFile`.
+ * @param environment an environment that this process has loaded
+ * @throws Error with the app's own message, after removing the previous stacks
  */
-export async function synthesizeInChildProcess(name: string): Promise<void> {
+export async function synthesizeInChildProcess(
+  environment: Environment,
+  app: ProjectApp = findProjectApp(),
+): Promise<SynthResult> {
+  const outdir = mkdtempSync(join(tmpdir(), "gvfx-synth-"));
+  try {
+    const [outcome] = await Promise.allSettled([runProjectApp(environment, app, outdir)]);
+    installStacks(
+      environment,
+      (folder) => {
+        if (outcome.status === "rejected") throw outcome.reason;
+        cpSync(outdir, folder, { recursive: true, verbatimSymlinks: true });
+      },
+      process.env,
+    );
+    return (outcome as PromiseFulfilledResult<SynthResult>).value;
+  } finally {
+    rmSync(outdir, { recursive: true, force: true });
+  }
+}
+
+async function runProjectApp(environment: Environment, app: ProjectApp, outdir: string): Promise<SynthResult> {
+  const { name, images } = environment;
+  const env = buildAppVariables(app.context, getGvfxEnvValue(name), { name, outdir, lockFile: images.lockFile });
+  let transcript = "";
   try {
     await allowInDryRun("cache", () =>
-      run(process.execPath, [join(SOURCE_ROOT, "scripts", "synth.cjs")], {
-        env: { GVFX_ENV: getGvfxEnvValue(name), CDKTF_OUTDIR: outputFolder(name) },
-      }),
+      run(app.program, app.args, { env, onLine: (line) => (transcript += `\n  ${line}`) }),
     );
   } catch (error) {
-    const message = error instanceof RunFailed && error.transcript.trim();
-    throw message ? new Error(message, { cause: error }) : error;
+    if (!(error instanceof RunFailed)) throw error;
+    const message = error.transcript.trim();
+    if (app.program === process.execPath && message) throw new Error(message, { cause: error });
+    throw new ProblemError(
+      "app-failed",
+      { status: error.status },
+      `${app.label} failed (${error.status}), so the stacks are unknown.\n${message || "Fix: correct it; it printed nothing"}`,
+    );
   }
+  const stacks = readRequestedStacks(environment, app.label, outdir, transcript);
+  const checked = join(outdir, CHECKED_FILE);
+  if (existsSync(checked)) return { stacks, held: Number(readFileSync(checked, "utf8")) };
+  // The app called `app.synth()` itself, which applies only the guardrails on constructs.
+  const { guardrailCount, requireSoundStackFiles } = await import("../../../synth");
+  requireSoundStackFiles(outdir);
+  return { stacks, held: guardrailCount() };
+}
+
+/** @throws ProblemError unless `outdir` has all of the platform's stacks, declared for `environment` */
+function readRequestedStacks(
+  environment: Environment,
+  label: string,
+  outdir: string,
+  transcript: string,
+): SynthResult["stacks"] {
+  const refuse = (id: string, data: Record<string, unknown>, what: string): ProblemError =>
+    new ProblemError(
+      id,
+      data,
+      `${label} ${what}\nNothing was planned.\n` +
+        "Fix: declare the stacks in main.ts with runApp((app, environment) => { declareStacks(app, environment); })",
+    );
+  if (!existsSync(join(outdir, "manifest.json")))
+    throw refuse(
+      "app-wrote-nothing",
+      {},
+      `wrote no stacks to the folder in CDKTF_OUTDIR.${transcript && ` It printed:${transcript}`}`,
+    );
+  const stacks = readSynthesizedStacks(outdir);
+  const missing = [...(environment.lab ? ["lab"] : []), ...STACK_IDS].filter((id) => !Object.hasOwn(stacks, id));
+  if (missing.length > 0)
+    throw refuse("app-omits-stacks", { missing }, `does not declare the platform's stacks ${missing.join(", ")}.`);
+  const foreign = STACK_IDS.filter((id) => !usesEnvironmentBackend(environment, id, stacks[id].terraform));
+  if (foreign.length > 0)
+    throw refuse(
+      "app-other-environment",
+      { stacks: foreign },
+      `declares ${foreign.join(", ")} with another state than "${environment.name}" has. It may ignore GVFX_ENV.`,
+    );
+  return stacks;
 }

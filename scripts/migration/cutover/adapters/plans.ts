@@ -1,4 +1,5 @@
 /** Runs `terraform plan` on each stack to find undeployed changes. */
+import type { Environment } from "../../../../environments/schema";
 import { RunFailed } from "../../../systems/run";
 import { synthesizeInChildProcess } from "../../../systems/terraform/synth-process";
 import type { StackId, Terraform } from "../../../systems/terraform/terraform";
@@ -54,12 +55,13 @@ function terraformErrorMessage(error: unknown): string {
  * plans reflect the current checkout.
  */
 export function createStackChangeDetector(
-  name: string,
+  environment: Environment,
   terraform: Pick<Terraform, "hasChanges">,
 ): StackChangeCheckOptions["hasChanges"] {
-  let synthesized: Promise<void> | undefined;
+  let synthesized: Promise<unknown> | undefined;
   return async (stack) => {
-    await (synthesized ??= synthesizeInChildProcess(name));
+    // In a child process, because a synth would keep this one from renewing its locks.
+    await (synthesized ??= synthesizeInChildProcess(environment));
     return terraform.hasChanges(stack as StackId);
   };
 }

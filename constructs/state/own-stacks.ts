@@ -1,0 +1,54 @@
+/** Gives the stacks that the operator adds in main.ts a state of their own in each environment. */
+import { join } from "node:path";
+import { Annotations, type App, TerraformBackend, TerraformStack } from "cdktf";
+import { ProblemError } from "../../contracts/problem";
+import { findReviewContext } from "../../contracts/review-context";
+import type { Environment } from "../../environments/schema";
+import { configureBackend } from "./backend";
+import { isStateEmpty } from "./missing-state";
+import { defaultStateFile } from "./privacy";
+
+/** A stack's ID becomes part of file names, commands and the name of an HCP Terraform workspace. */
+const STACK_ID = /^\w[\w-]*$/;
+
+/**
+ * Makes the app's synth check each stack's ID, and configure the environment's backend where a stack has none. With
+ * cdktf's default, all environments would share one state file. cdktf has no hook that runs before it adds that default.
+ */
+export function adoptOwnStacks(app: App, environment: Environment): void {
+  const synth = app.synth.bind(app);
+  app.synth = (): void => {
+    const stacks = app.node.findAll().filter((node) => TerraformStack.isStack(node));
+    requireUsableIds(stacks, environment);
+    for (const stack of stacks)
+      if (!stack.node.findAll().some((node) => TerraformBackend.isBackend(node))) addBackend(stack, environment);
+    synth();
+  };
+}
+
+function requireUsableIds(stacks: readonly TerraformStack[], { lab }: Environment): void {
+  // File names may be case-insensitive.
+  const taken = new Set<string>(lab ? [] : ["lab"]);
+  for (const { node } of stacks) {
+    if (!STACK_ID.test(node.id) || taken.has(node.id.toLowerCase()))
+      throw new ProblemError(
+        "stack-id",
+        { stack: node.path },
+        `${JSON.stringify(node.id)} cannot be the ID of the stack ${JSON.stringify(node.path)}, because the ID names its folder and its state.\n` +
+          'Fix: in main.ts, choose an ID of letters, digits, "_" and "-" that no other stack has, and that is not "lab"',
+      );
+    taken.add(node.id.toLowerCase());
+  }
+}
+
+function addBackend(stack: TerraformStack, { backend }: Environment): void {
+  const { id } = stack.node;
+  const existing = defaultStateFile(id);
+  const target = backend.kind === "local" ? join(backend.folder, `${id}.tfstate`) : undefined;
+  const isDeployed = !findReviewContext(stack) && !isStateEmpty(existing) && (!target || isStateEmpty(target));
+  if (!isDeployed) return configureBackend(stack, backend);
+  Annotations.of(stack).addWarning(
+    `The state of ${id} is ${existing}, which all environments share. Fix: move it to ` +
+      (target ?? `.gvfx/state/ENVIRONMENT/${id}.tfstate, and run: gvfx hcp move-state`),
+  );
+}
