@@ -9,6 +9,9 @@ export function getTuningVariablePath(service: AppService): string {
   return `gvfx/tuning/${service}`;
 }
 
+/** Name of the app stack's output that repeats the items of the market catalog and tuning variables, by path. */
+export const SETTINGS_OUTPUT = "settings";
+
 /** Path prefix of the cutover ledger (the log of cutover events), which has one Nomad variable per entry. */
 export const CUTOVER_LEDGER_PATH_PREFIX = "gvfx/cutover";
 

@@ -1,8 +1,14 @@
 /** Stores the market catalog and each service's tuning as Nomad variables. */
 import { Variable } from "@cdktf/provider-nomad/lib/variable";
+import { TerraformOutput } from "cdktf";
 import { Construct } from "constructs";
 import { escapeTemplates } from "../../contracts/escaping";
-import { MARKET_CATALOG_VARIABLE_PATH, TUNABLE_SERVICES, getTuningVariablePath } from "../../contracts/variables";
+import {
+  MARKET_CATALOG_VARIABLE_PATH,
+  SETTINGS_OUTPUT,
+  TUNABLE_SERVICES,
+  getTuningVariablePath,
+} from "../../contracts/variables";
 import type { Environment } from "../../environments/schema";
 import { marketVariableItems, getServiceTuningEnv } from "./app-environment";
 
@@ -29,5 +35,10 @@ export class AppVariables extends Construct {
         : [new Variable(this, `tuning-${service}`, { namespace, path: getTuningVariablePath(service), items })];
     });
     this.resources = [market, ...tuning];
+    // The provider marks every item as sensitive, so a plan hides these, although the schema keeps secrets out of them.
+    // An output shows them in the plan, and changes no job.
+    new TerraformOutput(this, SETTINGS_OUTPUT, {
+      value: Object.fromEntries(this.resources.map(({ pathInput, itemsInput }) => [pathInput, itemsInput])),
+    }).overrideLogicalId(SETTINGS_OUTPUT);
   }
 }

@@ -1,203 +1,104 @@
-/** Converts a job from Nomad's API form to a job specification in HCL. */
-import type { ApiConstraint, ApiGroup, ApiJob, ApiPort, ApiService, ApiTask } from "../../../constructs/nomad/api";
+/** Converts a job from Nomad's API form to a job specification in HCL, by the table in constructs/nomad/fields.ts. */
+import type { ApiJob } from "../../../constructs/nomad/api";
+import { isBlock, JOB_BLOCK, type Block, type Field } from "../../../constructs/nomad/fields";
 import { Duration } from "../../../contracts/units";
 import {
   formatBlock,
   formatComment,
-  formatMap,
   formatHeredocOrString,
+  formatMap,
   formatValue,
+  indent,
   quoteHclString,
   type HclBodyItem,
 } from "./syntax";
 
-/** Maps the text of a template to the HCL expression that reads it from a file. */
-export type HclFileCallsByTemplateText = ReadonlyMap<string, string>;
+/** A file from which a job file reads the text of a template. */
+export interface FileReference {
+  readonly path: string;
+  /** The HCL expression that reads it. */
+  readonly expression: string;
+}
+
+export type FileReferencesByTemplateText = ReadonlyMap<string, FileReference>;
 
 interface Context {
   /** Path of the field being converted, for error messages. */
   readonly path: string;
-  readonly files: HclFileCallsByTemplateText;
+  readonly files: FileReferencesByTemplateText;
 }
-
-type Converter<T> = (value: T, context: Context) => HclBodyItem[];
-
-/** Marks a Nomad API field that is written as the label of its HCL block instead of as an attribute. */
-const LABEL = Symbol("label");
-
-/** Maps every field of a Nomad API type to its HCL form, in output order. A string is the name of a plain attribute. */
-type FieldMapping<T> = { readonly [K in keyof T]-?: string | typeof LABEL | Converter<NonNullable<T[K]>> };
 
 function throwUnsupportedField(path: string): never {
   throw new Error(
-    `${path} cannot be converted to HCL\nThe job file would differ from the job that Terraform submits.\nFix: add it to scripts/build/hcl/job.ts`,
+    `${path} cannot be converted to HCL\nThe job file would differ from the job that Terraform submits.\nFix: add it to constructs/nomad/fields.ts`,
   );
 }
 
-function convertBlock<T extends object>(type: string, fields: FieldMapping<T>, object: T, context: Context): string[] {
-  for (const key of Object.keys(object))
-    if (!Object.hasOwn(fields, key)) throwUnsupportedField(`${context.path}.${key}`);
-  const labels = new Set<string>();
-  const items: HclBodyItem[] = [];
-  for (const key of Object.keys(fields) as (keyof T & string)[]) {
-    const field = fields[key] as string | typeof LABEL | Converter<unknown>;
-    const value = object[key];
-    if (value === undefined) continue;
-    if (field === LABEL) labels.add(quoteHclString(String(value)));
-    else if (typeof field === "string") items.push({ name: field, expression: formatValue(value) });
-    else items.push(...field(value, { ...context, path: `${context.path}.${key}` }));
+function convertJob({ Name, ...job }: ApiJob, context: Context): string[] {
+  // The label sets both the ID and the name.
+  return convertBlock("job", JOB_BLOCK, Name === job.ID ? job : { ...job, Name }, context);
+}
+
+function convertBlock(type: string, { fields, label }: Block, object: object, context: Context): string[] {
+  const values = new Map(Object.entries(object).filter(([, value]) => value !== undefined && value !== null));
+  for (const key of values.keys()) if (!Object.hasOwn(fields, key)) throwUnsupportedField(`${context.path}.${key}`);
+  const items = Object.keys(fields)
+    .filter((key) => key !== label && values.has(key))
+    .flatMap((key) => convertField(key, fields[key], values.get(key), { ...context, path: `${context.path}.${key}` }));
+  return formatBlock(label ? `${type} ${quoteHclString(values.get(label) ?? "")}` : type, items);
+}
+
+function convertField(key: string, { hcl: name, shape }: Field, value: unknown, context: Context): HclBodyItem[] {
+  // HCL has no attribute for SpecType: `crons` implies it.
+  if (key === "SpecType") return value === "cron" ? [] : throwUnsupportedField(context.path);
+  if (key === "EmbeddedTmpl") {
+    const file = context.files.get(value as string);
+    return [{ name, expression: file ? `try(${file.expression}, "")` : formatHeredocOrString(value as string) }];
   }
-  if (labels.size > 1) throwUnsupportedField(`The second name of ${context.path}`);
-  return formatBlock([type, ...labels].join(" "), items);
+  if (shape === "duration") return [{ name, expression: quoteHclString(formatDuration(value as number)) }];
+  if (typeof shape === "string") return [{ name, expression: formatValue(value) }];
+  // Nomad passes a driver's settings on without a schema.
+  if (key === "Config") return [formatMap(name, value as object)];
+  if (isBlock(shape)) return [{ lines: convertBlock(name, shape, value as object, context) }];
+  const entry = "listOf" in shape ? shape.listOf : shape.mapOf;
+  if (isBlock(entry))
+    return Object.values(value as object).map((object) => ({ lines: convertBlock(name, entry, object, context) }));
+  return ["listOf" in shape ? { name, expression: formatValue(value) } : formatMap(name, value as object)];
 }
 
-function blockConverter<T extends object>(type: string, fields: NoInfer<FieldMapping<T>>): Converter<T> {
-  return (object, context) => [{ lines: convertBlock(type, fields, object, context) }];
+function formatDuration(nanoseconds: number): string {
+  return nanoseconds >= 0 && nanoseconds % 1e6 === 0 ? Duration.ms(nanoseconds / 1e6).toString() : `${nanoseconds}ns`;
 }
 
-function repeatedBlockConverter<T extends object>(
-  type: string,
-  fields: NoInfer<FieldMapping<T>>,
-): Converter<readonly T[] | Readonly<Record<string, T>>> {
-  return (objects, context) =>
-    Object.values(objects).flatMap((object) => blockConverter<T>(type, fields)(object, context));
+/** Returns the texts of a job's templates. */
+export function listTemplateTexts({ TaskGroups }: ApiJob): string[] {
+  return TaskGroups.flatMap(({ Tasks }) => Tasks.flatMap(({ Templates }) => Templates ?? [])).flatMap(
+    ({ EmbeddedTmpl }) => EmbeddedTmpl ?? [],
+  );
 }
 
-function durationConverter(name: string): Converter<number> {
-  return (nanoseconds) => [{ name, expression: quoteHclString(Duration.ms(nanoseconds / 1e6).toString()) }];
-}
-
-function mapConverter(name: string): Converter<object> {
-  return (entries) => [formatMap(name, entries)];
-}
-
-const CONSTRAINT_FIELDS: FieldMapping<ApiConstraint> = { LTarget: "attribute", Operand: "operator", RTarget: "value" };
-const PORT_FIELDS: FieldMapping<ApiPort> = { Label: LABEL, Value: "static", To: "to", HostNetwork: "host_network" };
-
-const SERVICE_FIELDS: FieldMapping<ApiService> = {
-  Name: "name",
-  Provider: "provider",
-  PortLabel: "port",
-  Tags: "tags",
-  Checks: repeatedBlockConverter("check", {
-    Name: "name",
-    Type: "type",
-    Path: "path",
-    PortLabel: "port",
-    Interval: durationConverter("interval"),
-    Timeout: durationConverter("timeout"),
-    CheckRestart: blockConverter("check_restart", { Limit: "limit", Grace: durationConverter("grace") }),
-  }),
-};
-
-const TASK_FIELDS: FieldMapping<ApiTask> = {
-  Name: LABEL,
-  Driver: "driver",
-  User: "user",
-  KillSignal: "kill_signal",
-  KillTimeout: durationConverter("kill_timeout"),
-  Lifecycle: blockConverter("lifecycle", { Hook: "hook", Sidecar: "sidecar" }),
-  Config: mapConverter("config"),
-  Env: mapConverter("env"),
-  Resources: blockConverter("resources", { CPU: "cpu", MemoryMB: "memory", MemoryMaxMB: "memory_max" }),
-  VolumeMounts: repeatedBlockConverter("volume_mount", {
-    Volume: "volume",
-    Destination: "destination",
-    ReadOnly: "read_only",
-  }),
-  LogConfig: blockConverter("logs", { MaxFiles: "max_files", MaxFileSizeMB: "max_file_size" }),
-  Identity: blockConverter("identity", { Name: "name", Env: "env", File: "file" }),
-  Consul: blockConverter("consul", {}),
-  Vault: blockConverter("vault", { Role: "role", ChangeMode: "change_mode", Env: "env", DisableFile: "disable_file" }),
-  Templates: repeatedBlockConverter("template", {
-    DestPath: "destination",
-    EmbeddedTmpl: (text, { files }) => [{ name: "data", expression: files.get(text) ?? formatHeredocOrString(text) }],
-    Envvars: "env",
-    Perms: "perms",
-    ChangeMode: "change_mode",
-    ErrMissingKey: "error_on_missing_key",
-    Wait: blockConverter("wait", { Min: durationConverter("min"), Max: durationConverter("max") }),
-  }),
-};
-
-const MIGRATE_FIELDS: FieldMapping<NonNullable<ApiGroup["Migrate"]>> = {
-  MaxParallel: "max_parallel",
-  HealthCheck: "health_check",
-  MinHealthyTime: durationConverter("min_healthy_time"),
-  HealthyDeadline: durationConverter("healthy_deadline"),
-};
-
-const GROUP_FIELDS: FieldMapping<ApiGroup> = {
-  Name: LABEL,
-  Count: "count",
-  ShutdownDelay: durationConverter("shutdown_delay"),
-  Constraints: repeatedBlockConverter("constraint", CONSTRAINT_FIELDS),
-  Affinities: repeatedBlockConverter("affinity", { ...CONSTRAINT_FIELDS, Weight: "weight" }),
-  Spreads: repeatedBlockConverter("spread", { Attribute: "attribute", Weight: "weight" }),
-  Scaling: blockConverter("scaling", { Enabled: "enabled", Min: "min", Max: "max" }),
-  Update: blockConverter("update", {
-    ...MIGRATE_FIELDS,
-    ProgressDeadline: durationConverter("progress_deadline"),
-    Canary: "canary",
-    AutoPromote: "auto_promote",
-    AutoRevert: "auto_revert",
-  }),
-  Migrate: blockConverter("migrate", MIGRATE_FIELDS),
-  RestartPolicy: blockConverter("restart", {
-    Attempts: "attempts",
-    Interval: durationConverter("interval"),
-    Delay: durationConverter("delay"),
-    Mode: "mode",
-  }),
-  ReschedulePolicy: blockConverter("reschedule", {
-    Unlimited: "unlimited",
-    Attempts: "attempts",
-    Interval: durationConverter("interval"),
-    Delay: durationConverter("delay"),
-    DelayFunction: "delay_function",
-    MaxDelay: durationConverter("max_delay"),
-  }),
-  Disconnect: blockConverter("disconnect", {
-    Replace: "replace",
-    Reconcile: "reconcile",
-    LostAfter: durationConverter("lost_after"),
-  }),
-  EphemeralDisk: blockConverter("ephemeral_disk", { SizeMB: "size", Sticky: "sticky", Migrate: "migrate" }),
-  Volumes: repeatedBlockConverter("volume", { Name: LABEL, Type: "type", Source: "source", ReadOnly: "read_only" }),
-  Networks: repeatedBlockConverter("network", {
-    ReservedPorts: repeatedBlockConverter("port", PORT_FIELDS),
-    DynamicPorts: repeatedBlockConverter("port", PORT_FIELDS),
-  }),
-  Services: repeatedBlockConverter("service", SERVICE_FIELDS),
-  Tasks: repeatedBlockConverter("task", TASK_FIELDS),
-};
-
-const JOB_FIELDS: FieldMapping<ApiJob> = {
-  ID: LABEL,
-  Name: LABEL,
-  Type: "type",
-  Region: "region",
-  Namespace: "namespace",
-  Datacenters: "datacenters",
-  Priority: "priority",
-  Meta: mapConverter("meta"),
-  Periodic: blockConverter("periodic", {
-    Enabled: "enabled",
-    Specs: "crons",
-    // HCL has no attribute for SpecType: `crons` implies it.
-    SpecType: (type, { path }) => (type === "cron" ? [] : throwUnsupportedField(path)),
-    TimeZone: "time_zone",
-    ProhibitOverlap: "prohibit_overlap",
-  }),
-  TaskGroups: repeatedBlockConverter("group", GROUP_FIELDS),
-};
-
-export function renderJobHcl(job: ApiJob, files: HclFileCallsByTemplateText = new Map()): string {
+/**
+ * Returns a block that adds an invalid constraint for each missing file. The job file then parses without its programs,
+ * as in a fresh clone, but Nomad refuses to register it, and quotes the constraint.
+ */
+function guardMissingFiles(paths: readonly string[]): string[] {
+  const operator = '"${constraint.value} is missing. Fix: run gvfx render, and run Nomad in the same folder"';
   return [
-    "# Generated by `npm run render`. Do not edit: see docs/reference/job-files.md.",
-    "",
-    ...formatComment(job.Meta.rationale),
-    ...convertBlock("job", JOB_FIELDS, job, { path: job.ID, files }),
-    "",
-  ].join("\n");
+    "# This file parses without its programs, but Nomad then refuses to run it.",
+    ...formatBlock('dynamic "constraint"', [
+      {
+        name: "for_each",
+        expression: `[for path in [${paths.map(quoteHclString).join(", ")}] : path if !fileexists(path)]`,
+      },
+      { lines: formatBlock("content", [{ name: "operator", expression: operator }]) },
+    ]),
+  ];
+}
+
+/** Returns a job's block, after a comment with its rationale. */
+export function renderJobHcl(job: ApiJob, files: FileReferencesByTemplateText = new Map()): string {
+  const paths = [...new Set(listTemplateTexts(job).flatMap((text) => files.get(text)?.path ?? []))];
+  const block = convertJob(job, { path: job.ID, files });
+  if (paths.length > 0) block.splice(-1, 0, "", ...guardMissingFiles(paths).map(indent));
+  return [...formatComment(job.Meta?.rationale ?? ""), ...block, ""].join("\n");
 }

@@ -1,4 +1,5 @@
 /** Makes job files read the digests of the app's images from the lock file, so that a release changes no job file. */
+import { createHash } from "node:crypto";
 import { relative } from "node:path";
 import {
   APP_IMAGE_ROLES,
@@ -9,7 +10,8 @@ import {
 } from "../../../contracts/images";
 import { quoteHclString } from "./syntax";
 
-const placeholder = (role: AppImageRole): string => `<digest of ${role}>`;
+/** Returns a digest that no image has. It is well-formed, because the guardrails check it. */
+const placeholder = (role: AppImageRole): string => `sha256:${createHash("sha256").update(role).digest("hex")}`;
 
 /** Returns the image lock with each app image's digest replaced by a placeholder, for {@link insertLockFileDigestLookups}. */
 export function withDigestPlaceholders(lock: ImageLock): ImageLock {

@@ -10,7 +10,7 @@ const INDENT = "  ";
 const ESCAPES: Readonly<Record<string, string>> = { "\n": "\\n", "\r": "\\r", "\t": "\\t", '"': '\\"', "\\": "\\\\" };
 
 /** Indents a line unless it is blank, because HCL does not strip indentation from the blank lines of a heredoc. */
-const indent = (line: string): string => (line.trim() === "" ? line : INDENT + line);
+export const indent = (line: string): string => (line.trim() === "" ? line : INDENT + line);
 
 /** Formats a block's body: single-line attributes first, aligned, then the other items, separated by blank lines. */
 function formatBody(items: readonly HclBodyItem[]): string[] {
@@ -46,26 +46,19 @@ export function formatMap(name: string, map: object): HclBodyItem {
   return { lines: formatBlock(`${name} =`, quoted) };
 }
 
+/** Formats a JSON value. A list that is too long for one line gets a line for each element. */
 export function formatValue(value: unknown): string {
-  if (typeof value === "string") return quoteHclString(value);
-  if (typeof value === "number" || typeof value === "boolean") return String(value);
-  if (!Array.isArray(value))
-    throw new Error(
-      `${JSON.stringify(value)} cannot be converted to HCL\nOnly scalars and lists are supported.\nFix: extend scripts/build/hcl/syntax.ts`,
-    );
-  const elements = value.map(formatElement);
-  const line = `[${elements.join(", ")}]`;
-  return line.length <= WIDTH ? line : ["[", ...elements.map((element) => indent(`${element},`)), "]"].join("\n");
+  const line = formatOnOneLine(value);
+  if (line.length <= WIDTH || !Array.isArray(value)) return line;
+  return ["[", ...value.map((element) => indent(`${formatOnOneLine(element)},`)), "]"].join("\n");
 }
 
-/**
- * Formats a list element, which may be an object. Objects are written only inside lists, because Nomad parses a map in
- * a driver's settings as a list with one object.
- */
-function formatElement(value: unknown): string {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) return formatValue(value);
-  const entries = Object.entries(value).map(([key, item]) => `${quoteHclString(key)} = ${formatValue(item)}`);
-  return `{ ${entries.join(", ")} }`;
+function formatOnOneLine(value: unknown): string {
+  if (typeof value === "string") return quoteHclString(value);
+  if (typeof value !== "object" || value === null) return String(value);
+  if (Array.isArray(value)) return `[${value.map(formatOnOneLine).join(", ")}]`;
+  const entries = Object.entries(value).map(([key, item]) => `${quoteHclString(key)} = ${formatOnOneLine(item)}`);
+  return entries.length === 0 ? "{}" : `{ ${entries.join(", ")} }`;
 }
 
 export function quoteHclString(text: string): string {

@@ -1,4 +1,4 @@
-/** `gvfx init`: writes the environment file. It changes no machine and overwrites no file. */
+/** `gvfx init`: writes the environment file and its test. It changes no machine and overwrites no file. */
 import { existsSync, lstatSync } from "node:fs";
 import { Command, InvalidArgumentError, Option } from "commander";
 import { findPlaceholders, hasClusterPlaceholders } from "../../../environments/placeholders";
@@ -29,6 +29,7 @@ import { applyOverrides, parseOverride, type EnvironmentFieldOverride } from "./
 import { InitQuestionnaire, INIT_QUESTIONS, type InitAnswers, type TerminalPrompt } from "./questions";
 import { downloadText } from "./releases";
 import { askForSafeguards } from "./safeguards";
+import { hasSnapshotTest, writeSnapshotTest } from "./snapshot-test";
 import { renderEnvironmentFileCode } from "./source";
 import { formatNewEnvironmentSummary } from "./summary";
 import { createTailscaleCli } from "./tailnet";
@@ -52,7 +53,7 @@ interface InitOptions extends InitAnswers {
 
 export function initCommand(dependencies: InitCommandDependencies = {}): Command {
   const command = declareModes(new Command("init"), "reads")
-    .description("discover your machines and write the environment file; changes no machine")
+    .description("discover your machines and write the environment file and its test; changes no machine")
     .option("--name <name>", "the environment's name; the file is gvfx.<name>.ts", parseName, DEFAULT_ENVIRONMENT);
   for (const [flag, subject] of Object.values(INIT_QUESTIONS)) command.option(flag, subject);
   return command
@@ -82,6 +83,9 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
   const { variables } = io;
   const path = localEnvironmentFileName(name);
   rejectCheckoutSubdirectory();
+  // Without answers, init adds only the test to an environment that exists.
+  if (existsSync(path) && !hasSnapshotTest(name) && Object.keys(options).every((option) => option === "name"))
+    return io.write([`Kept ${path}.`, ...writeSnapshotTest(name)].join("\n"));
   if (lstatSync(path, { throwIfNoEntry: false }))
     throw new UserError(
       `${path} exists, and init overwrites no file.\nFix: edit it, move it away, or choose another --name`,
@@ -133,8 +137,9 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
       `${RUNS_IN_SOURCE_CHECKOUT ? "." : "tv-goldviewfx-platform"}/environments/schema`,
     );
     replaceFile(path, source, { exclusive: true });
+    const test = writeSnapshotTest(name);
     const { checks } = await checkPrerequisites(environment, variables, dependencies.run);
-    io.write(formatNewEnvironmentSummary(path, environment, notes, checks, variables));
+    io.write(formatNewEnvironmentSummary(path, test, environment, notes, checks, variables));
   } catch (error) {
     const flags = interview.typedFlags();
     if (flags) io.logError(`To repeat without these questions, add: ${flags}\n`);
