@@ -13,9 +13,10 @@ import { Guardrails, RESOURCE_RULES } from "../../constructs/guardrails/guardrai
 import { PROTECTED_RESOURCES, protectedResource } from "../../constructs/guardrails/protected";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { marketVariableItems } from "../../constructs/jobs/app-environment";
-import { escapeTemplates, NomadJob, unescapeTemplates } from "../../constructs/nomad/job";
+import { NomadJob } from "../../constructs/nomad/job";
 import { renderJobJson } from "../../constructs/nomad/render";
 import { VariableWorkloads } from "../../constructs/secrets/variable-workloads";
+import { escapeTemplates, unescapeTemplates } from "../../contracts/escaping";
 import { MARKET_CATALOG_VARIABLE_PATH } from "../../contracts/variables";
 import type { JobKey } from "../../contracts/services";
 import { declareStacks, synthesizeGuarded } from "../../synth";
@@ -88,6 +89,21 @@ const DEFECTS: readonly (readonly [string, (stack: TerraformStack) => void, RegE
   ],
   ["a jobspec in HCL, into which no rule can look", raw({ jobspec: 'job "x" {}', json: false }), /\[readable-jobs\]/],
   ["a resource of no class of its own", bare("nomad_job"), /\[readable-jobs\]/],
+  [
+    "a jobspec that Terraform completes",
+    raw({ jobspec: escapeTemplates(renderJobJson(worker())).replace("SIGTERM", "${var.signal}") }),
+    /\[readable-jobs\].*evaluate/,
+  ],
+  [
+    "a jobspec in an override of the stack",
+    (stack) => stack.addOverride("resource.nomad_job.mine.jobspec", 'job "x" {}'),
+    /\[readable-jobs\].*override/,
+  ],
+  [
+    "two resources for one job",
+    (stack) => (raw({})(stack), unprotectedJob("worker")(stack)),
+    /\[readable-jobs\] gvfx-worker: both/,
+  ],
   ["detach left at its default", raw({ detach: undefined }), /\[waits-for-health\].*detach/],
   ["a create timeout at its default", raw({ timeouts: { update: "15m" } }), /\[waits-for-health\].*create .*5m/],
   [

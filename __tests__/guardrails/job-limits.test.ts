@@ -36,11 +36,11 @@ test.each<Case>([
 });
 
 test.each<Refusal>([
-  ["a list for an object", "api", { Meta: [] }, /known-fields.*Meta is .*not an object/],
-  ["a string for an object", "api", { Meta: "a" }, /known-fields.*Meta is .*not an object/],
-  ["a number in a map of strings", "api", { "Meta.a": 1 }, /known-fields.*Meta\.a is 1, not a string/],
-  ["a number for a choice", "api", { Type: 1 }, /known-fields.*Type is 1/],
-  ["a group without a task", "api", { [`${GROUP}.Tasks`]: [] }, /known-fields.*has no task/],
+  ["a list for an object", "api", { Meta: [] }, /valid-fields.*Meta is .*not an object/],
+  ["a string for an object", "api", { Meta: "a" }, /valid-fields.*Meta is .*not an object/],
+  ["a number in a map of strings", "api", { "Meta.a": 1 }, /valid-fields.*Meta\.a is 1, not a string/],
+  ["a number for a choice", "api", { Type: 1 }, /valid-fields.*Type is 1/],
+  ["a group without a task", "api", { [`${GROUP}.Tasks`]: [] }, /valid-fields.*has no task/],
   ["a worker with two groups", "worker", { "TaskGroups.1": WORKER_GROUP }, /single-worker.*has 2 groups/],
   ["a worker that scales to 0", "worker", { [`${GROUP}.Scaling.Min`]: 0 }, /single-worker.*scaling/],
   ["a check as long as its interval", "api", { [`${CHECK}.Timeout`]: 9, [`${CHECK}.Interval`]: 9 }, /pile up/],

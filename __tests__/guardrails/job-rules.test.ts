@@ -94,7 +94,7 @@ test.each<[string, unknown]>([
     `${TASK}.Config.args`,
   ]) {
     expect(jobViolations(planted("api", { [path]: value }))).toEqual([
-      expect.stringMatching(/^\[known-fields\] gvfx-api: TaskGroups/),
+      expect.stringMatching(/^\[valid-fields\] gvfx-api: TaskGroups/),
     ]);
   }
 });
@@ -103,7 +103,7 @@ test("a job with only a name, a group and a task gets a message for every missin
   const found = jobViolations({ ID: "gvfx-worker", TaskGroups: [{ Name: "worker", Tasks: [{ Name: "worker" }] }] });
   expect(found).toContainEqual(expect.stringMatching(/^\[single-worker\] gvfx-worker: group worker: .*update/));
   expect(new Set(found.map((message) => /^\[([\w-]+)\]/.exec(message)?.[1]))).toEqual(
-    new Set(["no-witness", "single-worker", "leased-worker", "pinned-images", "checked-services"]),
+    new Set(["valid-fields", "no-witness", "single-worker", "leased-worker", "pinned-images", "checked-services"]),
   );
 });
 

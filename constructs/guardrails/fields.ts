@@ -1,200 +1,129 @@
 /**
- * The allowlist of job fields: those that constructs/nomad/render.ts writes. Nomad silently drops unknown fields, and
- * supports many that would bypass the other rules (host networking, bind mounts, capabilities, task-level services). To
- * allow a field, add it here together with a rule for its values.
+ * Guardrails that compare a job with the table of fields (constructs/nomad/fields.ts). Nomad silently drops unknown
+ * fields, and supports many that would bypass the other rules, such as host networking, bind mounts and capabilities.
  */
-import { EGRESS_NETWORK } from "../../contracts/services";
-import { checkEachGroup, type JobRule, type UnvalidatedJob } from "./rule";
-
-type Shape =
-  | "text"
-  | "number"
-  | "boolean"
-  /** A job field whose value must be one of the strings in `oneOf`. */
-  | { readonly oneOf: readonly string[] }
-  | { readonly listOf: Shape }
-  /** A job field that is an object with arbitrary keys, whose values all match `mapOf`. */
-  | { readonly mapOf: Shape }
-  | { readonly fields: Readonly<Record<string, Shape>> };
-
-const fields = (known: Readonly<Record<string, Shape>>): Shape => ({ fields: known });
-const listOf = (shape: Shape): Shape => ({ listOf: shape });
-const mapOf = (shape: Shape): Shape => ({ mapOf: shape });
-const oneOf = (...values: readonly string[]): Shape => ({ oneOf: values });
-
-const PORT_FIELDS = fields({ Label: "text", To: "number", HostNetwork: "text", Value: "number" });
-const CHECK_FIELDS = fields({
-  Name: "text",
-  Type: oneOf("http", "tcp"),
-  Path: "text",
-  PortLabel: "text",
-  Interval: "number",
-  Timeout: "number",
-  CheckRestart: fields({ Limit: "number", Grace: "number" }),
-});
-const SERVICE_FIELDS = fields({
-  Name: "text",
-  Provider: oneOf("consul"),
-  PortLabel: "text",
-  Tags: listOf("text"),
-  Checks: listOf(CHECK_FIELDS),
-});
-const TEMPLATE_FIELDS = fields({
-  EmbeddedTmpl: "text",
-  DestPath: "text",
-  Envvars: "boolean",
-  Perms: "text",
-  ErrMissingKey: "boolean",
-  ChangeMode: "text",
-  Wait: fields({ Min: "number", Max: "number" }),
-});
-const DOCKER_CONFIG_FIELDS = fields({
-  image: "text",
-  image_pull_timeout: "text",
-  network_mode: oneOf(EGRESS_NETWORK),
-  dns_servers: listOf("text"),
-  entrypoint: listOf("text"),
-  command: "text",
-  args: listOf("text"),
-  ports: listOf("text"),
-  init: "boolean",
-  sysctl: listOf(
-    fields({
-      "net.ipv4.tcp_keepalive_time": "text",
-      "net.ipv4.tcp_keepalive_intvl": "text",
-      "net.ipv4.tcp_keepalive_probes": "text",
-      "net.ipv4.tcp_retries2": "text",
-    }),
-  ),
-  cpu_hard_limit: "boolean",
-  ulimit: listOf(fields({ nofile: "text" })),
-  auth_soft_fail: "boolean",
-});
-
-const TASK_FIELDS = fields({
-  Name: "text",
-  Driver: oneOf("docker"),
-  User: oneOf("root", "1000:1000"),
-  Config: DOCKER_CONFIG_FIELDS,
-  Env: mapOf("text"),
-  Templates: listOf(TEMPLATE_FIELDS),
-  Vault: fields({ Role: "text", ChangeMode: "text", Env: "boolean", DisableFile: "boolean" }),
-  Consul: fields({}),
-  Identity: fields({ Name: "text", Env: "boolean", File: "boolean" }),
-  Resources: fields({ CPU: "number", MemoryMB: "number", MemoryMaxMB: "number" }),
-  KillSignal: "text",
-  KillTimeout: "number",
-  Lifecycle: fields({ Hook: "text", Sidecar: "boolean" }),
-  VolumeMounts: listOf(fields({ Volume: "text", Destination: "text", ReadOnly: "boolean" })),
-  LogConfig: fields({ MaxFiles: "number", MaxFileSizeMB: "number" }),
-});
-
-const GROUP_FIELDS = fields({
-  Name: "text",
-  Count: "number",
-  Constraints: listOf(fields({ LTarget: "text", Operand: "text", RTarget: "text" })),
-  Affinities: listOf(fields({ LTarget: "text", Operand: "text", RTarget: "text", Weight: "number" })),
-  Spreads: listOf(fields({ Attribute: "text", Weight: "number" })),
-  Scaling: fields({ Min: "number", Max: "number", Enabled: "boolean" }),
-  Disconnect: fields({ Replace: "boolean", Reconcile: "text", LostAfter: "number" }),
-  Networks: listOf(fields({ DynamicPorts: listOf(PORT_FIELDS), ReservedPorts: listOf(PORT_FIELDS) })),
-  Services: listOf(SERVICE_FIELDS),
-  RestartPolicy: fields({ Attempts: "number", Interval: "number", Delay: "number", Mode: "text" }),
-  ReschedulePolicy: fields({
-    Attempts: "number",
-    Interval: "number",
-    Delay: "number",
-    DelayFunction: "text",
-    MaxDelay: "number",
-    Unlimited: "boolean",
-  }),
-  Migrate: fields({ MaxParallel: "number", HealthCheck: "text", MinHealthyTime: "number", HealthyDeadline: "number" }),
-  Update: fields({
-    MaxParallel: "number",
-    HealthCheck: "text",
-    MinHealthyTime: "number",
-    HealthyDeadline: "number",
-    ProgressDeadline: "number",
-    AutoRevert: "boolean",
-    AutoPromote: "boolean",
-    Canary: "number",
-  }),
-  ShutdownDelay: "number",
-  Volumes: mapOf(fields({ Name: "text", Type: oneOf("host"), Source: "text", ReadOnly: "boolean" })),
-  EphemeralDisk: fields({ SizeMB: "number", Sticky: "boolean", Migrate: "boolean" }),
-  Tasks: listOf(TASK_FIELDS),
-});
-
-/** Every field that a job may have, with its type. */
-export const JOB_FIELDS: Shape = fields({
-  ID: "text",
-  Name: "text",
-  Type: oneOf("service", "system", "batch", "sysbatch"),
-  Region: "text",
-  Namespace: "text",
-  Datacenters: listOf("text"),
-  Priority: "number",
-  Meta: mapOf("text"),
-  Periodic: fields({
-    Enabled: "boolean",
-    Spec: "text",
-    Specs: listOf("text"),
-    SpecType: "text",
-    ProhibitOverlap: "boolean",
-    TimeZone: "text",
-  }),
-  TaskGroups: listOf(GROUP_FIELDS),
-});
+import { findSimilarName } from "../../contracts/similar-name";
+import { JOB_BLOCK, type Shape } from "../nomad/fields";
+import { checkEachGroup, checkEachTask, type JobRule, type UnvalidatedJob } from "./rule";
 
 /** Thrown when a job field has the wrong type, which prevents the other rules from checking the job. */
 export class JobFieldTypeError extends Error {}
 
-/**
- * Returns a violation for each field or enumerated value that `shape` does not allow.
- * @throws Misshapen if a value has the wrong type
- */
-function findDisallowedFields(shape: Shape, value: unknown, where: string): string[] {
-  const typeError = (expected: string): JobFieldTypeError =>
-    new JobFieldTypeError(
-      `${where} is ${JSON.stringify(value)?.slice(0, 40)}, not ${expected}: the guardrails cannot check it. Fix: create the job with NomadJob`,
-    );
-  if (typeof shape === "string") {
-    if (typeof value !== (shape === "text" ? "string" : shape))
-      throw typeError(`a ${shape === "text" ? "string" : shape}`);
-    return [];
-  }
-  if ("oneOf" in shape)
-    return shape.oneOf.includes(value as string)
-      ? []
-      : [`${where} is ${JSON.stringify(value)}: the guardrails cannot check it. Fix: use ${shape.oneOf.join(" or ")}`];
-  if ("listOf" in shape) {
-    if (!Array.isArray(value)) throw typeError("a list");
-    return value.flatMap((item: unknown, index) => findDisallowedFields(shape.listOf, item, `${where}[${index}]`));
-  }
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw typeError("an object");
-  return Object.entries(value).flatMap(([key, child]) => {
-    const path = where ? `${where}.${key}` : key;
-    if ("mapOf" in shape) return findDisallowedFields(shape.mapOf, child, path);
-    if (Object.hasOwn(shape.fields, key)) return findDisallowedFields(shape.fields[key], child, path);
-    return [
-      `${path} is not an allowed field: ` +
-        `Nomad may silently ignore it, or it may bypass the guardrails. ` +
-        `Fix: remove it, or allow it in constructs/guardrails/fields.ts and add a rule for it`,
-    ];
-  });
+export interface UnvettedField {
+  readonly path: string;
+  readonly value: unknown;
+  /** The values of this field that are vetted, if any. */
+  readonly vetted: readonly unknown[];
 }
 
-/** Guardrail: a job uses only the fields in JOB_FIELDS, with values of the right type, and its tasks run in Docker. */
-export const knownJobFieldsRule: JobRule = {
-  id: "known-fields",
-  rule: "A job uses only allowed fields, with values of the right type, and its tasks run in Docker",
+interface Findings {
+  readonly unknown: string[];
+  readonly unvetted: UnvettedField[];
+}
+
+const SCALARS = {
+  text: ["a string", (value: unknown) => typeof value === "string"],
+  number: ["an integer", Number.isInteger],
+  duration: ['a duration (nanoseconds, or in a patch or HCL text such as "30s")', Number.isInteger],
+  boolean: ["a boolean", (value: unknown) => typeof value === "boolean"],
+  any: ["a value", () => true],
+} as const;
+
+/**
+ * Adds the unknown and the unvetted fields of a value to `found`.
+ * @throws JobFieldTypeError if a value has the wrong type
+ */
+function inspect(shape: Shape, value: unknown, where: string, found: Findings): Findings {
+  const expect = (expected: string, holds: boolean): void => {
+    if (holds) return;
+    const actual = JSON.stringify(value)?.slice(0, 40);
+    throw new JobFieldTypeError(
+      `${where} is ${actual}, not ${expected}: the guardrails cannot check it. Fix: correct the value`,
+    );
+  };
+  if (typeof shape === "string") expect(SCALARS[shape][0], SCALARS[shape][1](value));
+  else if ("listOf" in shape) {
+    expect("a list", Array.isArray(value));
+    (value as unknown[]).forEach((item, index) => inspect(shape.listOf, item, `${where}[${index}]`, found));
+  } else {
+    expect("an object", typeof value === "object" && value !== null && !Array.isArray(value));
+    for (const [key, child] of Object.entries(value as object)) {
+      const path = where ? `${where}.${key}` : key;
+      if ("mapOf" in shape) inspect(shape.mapOf, child, path, found);
+      else if (Object.hasOwn(shape.fields, key)) {
+        const { shape: inner, vetted } = shape.fields[key];
+        if (vetted && !vetted.includes(child)) found.unvetted.push({ path, value: child, vetted });
+        inspect(inner, child, path, found);
+      } else {
+        const similar = findSimilarName(key, Object.keys(shape.fields));
+        found.unknown.push(
+          `${path} is not a field of a job: Nomad would ignore it, or take it for another. Fix: ${similar ? `write ${similar}` : "remove it"}`,
+        );
+      }
+    }
+  }
+  return found;
+}
+
+const inspectJob = (job: UnvalidatedJob): Findings => inspect(JOB_BLOCK, job, "", { unknown: [], unvetted: [] });
+
+/** Returns the fields of a job whose effect the other rules cannot check. */
+export function listUnvettedFields(job: UnvalidatedJob): readonly UnvettedField[] {
+  return inspectJob(job).unvetted;
+}
+
+/** Returns whether every field of a job has the right type, so that a rule can read it. */
+export function isWellTyped(job: UnvalidatedJob): boolean {
+  try {
+    return Boolean(inspectJob(job));
+  } catch (error) {
+    if (error instanceof JobFieldTypeError) return false;
+    throw error;
+  }
+}
+
+const JOB_TYPES = ["service", "system", "batch", "sysbatch"];
+
+/**
+ * Guardrail: the other rules see the job that Nomad sees. Nomad ignores the case of field names, so a waiver would let
+ * `count` override the worker's `Count`.
+ */
+export const validJobFieldsRule: JobRule = {
+  id: "valid-fields",
+  rule: "A job has only fields that Nomad knows, with values of the right type, and its tasks run in Docker",
+  waivable: false,
   defects: [
     "a field of the job that Nomad does not know",
     "a field in another case, which Nomad takes",
     "a field of the group that Nomad ignores",
+    "another driver",
+    "a text where a number belongs",
+    "no group",
+  ],
+  check: (job) => [
+    ...inspectJob(job).unknown,
+    ...(JOB_TYPES.includes(job.Type ?? "service") ? [] : [`Type is ${job.Type}. Fix: use ${JOB_TYPES.join(" or ")}`]),
+    ...(job.TaskGroups?.length ? [] : ["TaskGroups is empty: there is nothing to run or check. Fix: add a group"]),
+    ...checkEachGroup(job, (group) => [
+      !group.Tasks?.length && "has no task: there is nothing to run or check. Fix: add one",
+    ]),
+    ...checkEachTask(job, ({ Driver }) => [
+      Driver !== "docker" &&
+        `has the driver ${Driver}: the namespace allows only Docker, because other tasks run next to the node's private keys. Fix: use docker`,
+    ]),
+  ],
+};
+
+/** Guardrail: a job uses no field that reaches outside its container, or hides something from the other rules. */
+export const knownJobFieldsRule: JobRule = {
+  id: "known-fields",
+  rule:
+    "A job uses no field that reaches outside its container or that the other rules cannot check, " +
+    "such as a device, a bind mount or a capability (`unvetted` in constructs/nomad/fields.ts)",
+  waivable: true,
+  defects: [
     "a network of the host's mode",
     "a network of a task",
-    "another driver",
     "a bind mount",
     "an added capability",
     "the host's processes",
@@ -205,21 +134,11 @@ export const knownJobFieldsRule: JobRule = {
     "a check that runs a script",
     "a template from a file",
     "a volume that is no host volume",
-    "a text where a number belongs",
-    "no group",
   ],
-  check: (job: UnvalidatedJob) => [
-    ...findDisallowedFields(JOB_FIELDS, job, ""),
-    ...(job.TaskGroups?.length
-      ? []
-      : ["TaskGroups is empty: there is nothing to run or check. Fix: create the job with NomadJob"]),
-    ...checkEachGroup(job, (group) => [
-      !group.Tasks?.length && "has no task: there is nothing to run or check. Fix: create the job with NomadJob",
-    ]),
-  ],
+  check: (job) =>
+    listUnvettedFields(job).map(({ path, value, vetted }) =>
+      vetted.length > 0
+        ? `${path} is ${JSON.stringify(value)}: the guardrails cannot check it. Fix: use ${vetted.join(" or ")}`
+        : `${path} could bypass the other guardrails. Fix: ${path.endsWith(".Services") ? "move the service to the group" : "remove it"}`,
+    ),
 };
-
-/** @deprecated Use {@link JobFieldTypeError}. */
-export { JobFieldTypeError as Misshapen };
-/** @deprecated Use {@link knownJobFieldsRule}. */
-export { knownJobFieldsRule as knownFields };

@@ -3,16 +3,21 @@
  */
 import { Aspects, TerraformDataSource, TerraformResource, TerraformStack, type App, type IAspect } from "cdktf";
 import type { IConstruct } from "constructs";
+import { unescapeTemplates } from "../../contracts/escaping";
 import { findDuplicatePairErrors, ingestedPairs, type MarketCatalog } from "../../contracts/markets";
 import type { Secret } from "../../contracts/secrets";
 import { Duration } from "../../contracts/units";
 import { MARKET_CATALOG_VARIABLE_PATH } from "../../contracts/variables";
-import { unescapeTemplates } from "../nomad/job";
+import type { Environment } from "../../environments/schema";
+import { isWellTyped } from "./fields";
 import { protectedResource } from "./protected";
 import { isBatch, type UnvalidatedJob } from "./rule";
 import { jobViolations } from "./rules";
 import { secretStoreViolations, type SecretResourceArguments } from "./secret-store";
 import { detectSecrets } from "./secrets";
+import { applyWaivers, findWaiverErrors } from "./waivers";
+
+export { RESOURCE_RULES } from "./resource-rules";
 
 export interface GuardrailsProps {
   /** Whether resources that hold data or must be singletons need `prevent_destroy`. */
@@ -24,19 +29,30 @@ export interface GuardrailsProps {
   readonly pairsOverridden: boolean;
   /** The environment's secret catalog. @default the built-in catalog (SECRETS) */
   readonly secrets?: readonly Secret[];
+  /** The environment, for its waivers and for the rules that compare a job with it. @default no waivers */
+  readonly environment?: Environment;
 }
 
 /** A resource's synthesized arguments, including overrides. */
 interface ResourceArguments extends SecretResourceArguments {
   readonly jobspec?: unknown;
+  readonly json?: unknown;
   readonly detach?: unknown;
   readonly timeouts?: Readonly<Record<string, string | undefined>>;
   readonly lifecycle?: { readonly prevent_destroy?: unknown; readonly create_before_destroy?: unknown };
   readonly items?: Readonly<Record<string, string | undefined>>;
 }
 
+/** A nomad_job resource whose job the guardrails can read. */
+interface JobResource {
+  readonly where: string;
+  readonly block: ResourceArguments;
+  readonly job: UnvalidatedJob;
+}
+
 export class Guardrails implements IAspect {
   private readonly visited = new WeakSet<IConstruct>();
+  private jobs: readonly JobResource[] | undefined;
 
   constructor(private readonly props: GuardrailsProps) {}
 
@@ -55,17 +71,39 @@ export class Guardrails implements IAspect {
           scope.node
             .findAll()
             .filter((node) => !guardrails.visited.has(node))
-            .flatMap((node) => guardrails.violations(node)),
+            .flatMap((node) => guardrails.violations(node))
+            .concat(guardrails.waiverErrors(scope)),
       });
+  }
+
+  /** Returns the well-typed jobs of all stacks, as they were when the first one was validated. */
+  private listJobs(scope: IConstruct): readonly JobResource[] {
+    return (this.jobs ??= scope.node.root.node.findAll().flatMap((node) => {
+      const isJob = TerraformResource.isTerraformResource(node) && node.terraformResourceType === "nomad_job";
+      const block = isJob ? synthesizedArguments(node) : undefined;
+      const job = block && parseJob(block.jobspec);
+      return block && job && isWellTyped(job) ? [{ where: node.node.path, block, job }] : [];
+    }));
+  }
+
+  private waiverErrors(app: App): string[] {
+    const jobs = this.listJobs(app);
+    return findWaiverErrors(
+      this.props.environment?.waivers ?? [],
+      jobs.map(({ job }) => String(job.ID)),
+      (id) => jobs.filter(({ job }) => job.ID === id).flatMap((found) => this.readableJobViolations(app, found)),
+    );
   }
 
   visit(node: IConstruct): void {
     this.visited.add(node);
     // Defer the check until validation, because another Aspect may still change the resource.
-    if (isResourceOrDataSource(node)) node.node.addValidation({ validate: () => this.violations(node) });
+    if (isResourceOrDataSource(node) || TerraformStack.isStack(node))
+      node.node.addValidation({ validate: () => this.violations(node) });
   }
 
   private violations(node: IConstruct): string[] {
+    if (TerraformStack.isStack(node)) return stackOverrideViolations(node);
     if (!isResourceOrDataSource(node)) return [];
     return [
       ...secretStoreViolations(
@@ -83,7 +121,7 @@ export class Guardrails implements IAspect {
     const where = node.node.path;
     switch (type) {
       case "nomad_job":
-        return this.jobResourceViolations(where, synthesizedArguments(node));
+        return this.jobResourceViolations(node);
       case "nomad_variable": {
         const block = synthesizedArguments(node);
         return block?.path === MARKET_CATALOG_VARIABLE_PATH
@@ -95,15 +133,39 @@ export class Guardrails implements IAspect {
     }
   }
 
-  private jobResourceViolations(where: string, block: ResourceArguments | undefined): string[] {
+  private jobResourceViolations(node: TerraformResource): string[] {
+    const [where, block] = [node.node.path, synthesizedArguments(node)];
     if (!block) return [];
-    const job = parseJob(block.jobspec);
-    if (!job)
-      return [
-        `[readable-jobs] ${where}: jobspec is not a JSON job: the guardrails cannot check it. Fix: create the job with NomadJob`,
-      ];
+    const job = block.json === true ? parseJob(block.jobspec) : undefined;
+    if (!job) return [unreadableJob(where, "jobspec is not a JSON job")];
+    if (/(?<!\$)\$\{|(?<!%)%\{/.test(String(block.jobspec)))
+      return [unreadableJob(where, "jobspec has a ${…} or %{…} that Terraform would evaluate")];
+    const violations = this.readableJobViolations(node, { where, block, job });
+    return applyWaivers(String(job.ID), violations, this.props.environment?.waivers ?? []);
+  }
+
+  /** Returns a job's violations, including those that are waived. */
+  private readableJobViolations(scope: IConstruct, { where, block, job }: JobResource): string[] {
+    const all = this.listJobs(scope);
+    const others = all.filter((other) => other.where !== where);
+    const violations = jobViolations(
+      job,
+      this.props.secrets,
+      this.props.environment,
+      others.map((other) => other.job),
+    );
+    if (!isWellTyped(job)) return violations;
     return [
-      ...jobViolations(job, this.props.secrets),
+      ...violations,
+      ...all
+        .filter((other) => other.job.ID === job.ID && other.job.Namespace === job.Namespace)
+        .slice(0, 1)
+        .filter((first) => first.where !== where)
+        .map(
+          (other) =>
+            `[readable-jobs] ${job.ID}: both ${where} and ${other.where} register it, so each apply would overwrite the other. ` +
+            "Fix: rename your job, or change a generated one with the environment's patches",
+        ),
       ...healthWaitViolations(job, block),
       ...this.protectionViolations("nomad_job", where, block, job.ID),
       ...(block.lifecycle?.create_before_destroy
@@ -125,6 +187,18 @@ export class Guardrails implements IAspect {
         `a rename or a replacement would destroy it, and ${row.loss}. Fix: set lifecycle.preventDestroy`,
     ];
   }
+}
+
+function unreadableJob(where: string, what: string): string {
+  return `[readable-jobs] ${where}: ${what}: the guardrails cannot check it. Fix: create the job with HclJob, or change a generated one with the environment's patches`;
+}
+
+/** Refuses `stack.addOverride("resource.nomad_job…")`, which cdktf applies after the resources were checked. */
+function stackOverrideViolations(stack: TerraformStack): string[] {
+  const { rawOverrides } = stack as unknown as { readonly rawOverrides: { readonly resource?: object } };
+  return "nomad_job" in (rawOverrides.resource ?? {})
+    ? [unreadableJob(stack.node.path, "an override of the stack changes a nomad_job")]
+    : [];
 }
 
 function isResourceOrDataSource(node: IConstruct): node is TerraformResource | TerraformDataSource {
@@ -166,14 +240,14 @@ function healthWaitViolations(job: UnvalidatedJob, block: ResourceArguments): st
     block.detach === false
       ? []
       : [
-          "detach is not false: the apply would finish before the deployment is healthy, and hide an auto-revert. Fix: create the job with NomadJob",
+          "detach is not false: the apply would finish before the deployment is healthy, and hide an auto-revert. Fix: create the job with HclJob",
         ];
   for (const action of ["create", "update"]) {
     const timeout = block.timeouts?.[action];
     if (!timeout || Duration.parse(timeout).nanoseconds <= longest)
       messages.push(
         `the ${action} timeout (${timeout ?? "5m by default"}) does not exceed the job's progress ` +
-          `and healthy deadlines: the apply would time out first. Fix: create the job with NomadJob`,
+          `and healthy deadlines: the apply would time out first. Fix: create the job with HclJob`,
       );
   }
   return messages.map((message) => `[waits-for-health] ${job.ID}: ${message}`);
@@ -201,81 +275,3 @@ export function findSecretsInStackJson(stackId: string, text: string): string[] 
       `[no-secret-in-synth] ${stackId}: the synthesized stack contains what looks like ${what}: it would leak into plans and logs. Fix: read it from the secret store at run time`,
   );
 }
-
-/**
- * The guardrail rules that check Terraform resources instead of jobs. Each rule's `defects` lists test cases with an
- * invalid resource, which the rule must reject.
- */
-export const RESOURCE_RULES: readonly {
-  readonly id: string;
-  readonly rule: string;
-  readonly defects: readonly string[];
-}[] = [
-  {
-    id: "readable-jobs",
-    rule: "Every nomad_job is JSON that the guardrails can read",
-    defects: ["a jobspec in HCL, into which no rule can look", "a resource of no class of its own"],
-  },
-  {
-    id: "waits-for-health",
-    rule: "`nomad_job` uses detach=false, and its timeouts exceed the progress and healthy deadlines",
-    defects: [
-      "detach left at its default",
-      "a create timeout at its default",
-      "an update timeout below the progress deadline",
-      "an update timeout below the healthy deadline",
-    ],
-  },
-  {
-    id: "protected",
-    rule:
-      "With `protect`, the worker and resources that hold data, keys or auth methods have prevent_destroy " +
-      "(constructs/guardrails/protected.ts). No job has create_before_destroy",
-    defects: [
-      "Postgres without prevent_destroy",
-      "MinIO without prevent_destroy",
-      "Convex without prevent_destroy",
-      "a worker without prevent_destroy",
-      "prevent_destroy overridden",
-      "create_before_destroy",
-      "a namespace without prevent_destroy",
-      "a secrets mount without prevent_destroy",
-      "the login to Vault without prevent_destroy",
-      "the login to Consul without prevent_destroy",
-      "the authority's key without prevent_destroy",
-      "the authority's certificate without prevent_destroy",
-      "random bytes without prevent_destroy",
-      "the switches without prevent_destroy",
-    ],
-  },
-  {
-    id: "one-catalog",
-    rule: "Gold and Crypto pairs come from one catalog: no duplicates, no overlap, `BINGX_MARKET_DATA_PAIRS` is their union in order unless overridden",
-    defects: ["pairs that are not the union of the sections", "a pair in both sections"],
-  },
-  {
-    id: "no-secret-in-state",
-    rule: "No resource or data source reads or writes a secret in Vault or Nomad Variables",
-    defects: ["a secret variable as a resource", "a secret variable as a data source", "a Vault secret as a resource"],
-  },
-  {
-    id: "own-secrets",
-    rule: "A job's Nomad policy reads its own secret variables by exact path, and no others; the reader's policy reads none",
-    defects: [
-      "another job's secrets in a job's policy",
-      "a glob that covers secrets",
-      "replaced secrets in a job's policy",
-      "write access to a job's own secrets",
-      "secrets for every job of the namespace",
-      "secrets for the reader token",
-    ],
-  },
-  {
-    id: "no-secret-in-synth",
-    rule: "No secret value in synthesized JSON",
-    defects: ["a private key in the stack", "a Vault token in the stack", "a Tailscale key in the stack"],
-  },
-];
-
-/** @deprecated Use {@link findSecretsInStackJson}. */
-export { findSecretsInStackJson as secretsInSynthesized };

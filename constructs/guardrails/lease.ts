@@ -1,4 +1,5 @@
 /** Checks that the worker job starts the worker through the wrapper that holds its Consul lock (lease). */
+import { posix } from "node:path";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
 import {
@@ -12,9 +13,10 @@ import {
 import { Duration } from "../../contracts/units";
 import { LEASE_PROGRAM_PATH, LEASE_SETTINGS_PATH, wrapCommandWithLease } from "../jobs/worker-lease";
 import { readRuntimeProgram } from "../jobs/program";
+import { listUnvettedFields } from "./fields";
 import { checkEachTask, type JobRule, type UnvalidatedJob, type UnvalidatedTask } from "./rule";
 
-const FIX_HINT = "Fix: create the job with workerJob (constructs/jobs/worker.ts)";
+const FIX_HINT = "Fix: leave this as workerJob (constructs/jobs/worker.ts) generates it";
 
 /** The settings of the worker's lock (lease) as parsed from a job, before validation. Any field may be missing. */
 interface ParsedLeaseSettings {
@@ -125,6 +127,14 @@ function settingsViolations(job: UnvalidatedJob, task: UnvalidatedTask): (string
   ];
 }
 
+/** The unvetted fields that can neither change the lease program nor let a process escape it. */
+const HARMLESS_TO_LEASE = /\.Config\.(devices|logging|auth|storage_opt)$/;
+
+function listMountPoints({ VolumeMounts = [], Config = {} }: UnvalidatedTask): string[] {
+  const mounts = [Config.mount ?? [], Config.mounts ?? []].flat() as readonly { readonly target?: string }[];
+  return [...VolumeMounts.map((mount) => mount.Destination ?? ""), ...mounts.map((mount) => mount.target ?? "")];
+}
+
 /** Guardrail: the worker runs only under the wrapper that holds its Consul lock (lease), with safe settings. */
 export const workerRequiresLeaseRule: JobRule = {
   id: "leased-worker",
@@ -132,6 +142,7 @@ export const workerRequiresLeaseRule: JobRule = {
     "The worker runs under this repository's lease program, started directly under an init process and stopped " +
     "with SIGTERM. It uses its namespace's keys, its role's token, " +
     "and timings that satisfy docs/design/worker.md",
+  waivable: false,
   defects: [
     "the worker's program without the lease",
     "the lease program below a shell",
@@ -161,20 +172,27 @@ export const workerRequiresLeaseRule: JobRule = {
     "a kill timeout that leaves no time to give the lease back",
     "a kill timeout that leaves half a second",
     "a kill timeout that clients cut down",
+    "an artifact, which could replace the lease program",
+    "the host's processes, which the lease program would kill",
+    "a mount over the lease program",
   ],
   check: (job) => {
     if (job.ID !== JOBS.worker) return [];
-    return checkEachTask(job, (task) => [
-      ...commandViolations(task),
-      templateTextAt(task, LEASE_PROGRAM_PATH) !== readRuntimeProgram("worker-lease.mjs") &&
-        `needs exactly one copy of this repository's lease program, at ${LEASE_PROGRAM_PATH}: only that program is verified by the model and the drill. ${FIX_HINT}`,
-      task.KillSignal !== "SIGTERM" &&
-        `is stopped by ${task.KillSignal}: the lease program releases the lease on SIGTERM. Fix: use SIGTERM`,
-      task.Consul === undefined && `has no Consul identity: it cannot acquire the lease without a token. ${FIX_HINT}`,
-      ...settingsViolations(job, task),
-    ]);
+    const unvetted = listUnvettedFields(job)
+      .filter(({ path }) => !HARMLESS_TO_LEASE.test(path))
+      .map(({ path }) => `${path} could defeat the lease, so no waiver allows it in the worker. Fix: remove it`);
+    return unvetted.concat(
+      checkEachTask(job, (task) => [
+        ...commandViolations(task),
+        listMountPoints(task).some((target) => /^\/*(local\b|$)/.test(posix.normalize(target))) &&
+          "has a mount over /local, which would hide the lease program or its settings. Fix: mount it elsewhere",
+        templateTextAt(task, LEASE_PROGRAM_PATH) !== readRuntimeProgram("worker-lease.mjs") &&
+          `needs exactly one copy of this repository's lease program, at ${LEASE_PROGRAM_PATH}: only that program is verified by the model and the drill. ${FIX_HINT}`,
+        task.KillSignal !== "SIGTERM" &&
+          `is stopped by ${task.KillSignal}: the lease program releases the lease on SIGTERM. Fix: use SIGTERM`,
+        task.Consul === undefined && `has no Consul identity: it cannot acquire the lease without a token. ${FIX_HINT}`,
+        ...settingsViolations(job, task),
+      ]),
+    );
   },
 };
-
-/** @deprecated Use {@link workerRequiresLeaseRule}. */
-export { workerRequiresLeaseRule as leasedWorker };

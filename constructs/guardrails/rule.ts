@@ -1,5 +1,6 @@
 /** The type of a guardrail rule, and functions for traversing a job that has not been validated yet. */
 import type { Secret } from "../../contracts/secrets";
+import type { Environment } from "../../environments/schema";
 import type { ApiJob } from "../nomad/api";
 
 /** A deeply optional version of `T`, for parsed job JSON in which any field may be missing. */
@@ -21,20 +22,38 @@ export type UnvalidatedTask = NonNullable<UnvalidatedGroup["Tasks"]>[number];
 /** A task's template parsed from job JSON, in which any field may be missing. */
 export type UnvalidatedTemplate = NonNullable<UnvalidatedTask["Templates"]>[number];
 
-export interface JobRule {
-  /** Identifies the rule in docs, tests and messages. */
+export interface Rule {
+  /** Identifies the rule in docs, tests, messages and waivers. */
   readonly id: string;
   readonly rule: string;
+  /** Whether an environment may waive the rule for a job. */
+  readonly waivable: boolean;
   /** Names of the rule's test cases. Each makes a job invalid in one way, which the rule must detect. */
   readonly defects: readonly string[];
-  /** Returns one message per violation, stating what is wrong, why it matters and how to fix it. */
-  check(job: UnvalidatedJob, secrets?: readonly Secret[]): string[];
+}
+
+export interface JobRule extends Rule {
+  /**
+   * Returns one message per violation, stating what is wrong, why it matters and how to fix it.
+   * @param others the app's other jobs
+   */
+  check(
+    job: UnvalidatedJob,
+    secrets?: readonly Secret[],
+    environment?: Environment,
+    others?: readonly UnvalidatedJob[],
+  ): string[];
 }
 
 /**
  * Returns whether a job is of type batch or sysbatch. Such jobs run to completion, and have no deployment or callers.
  */
 export const isBatch = (job: UnvalidatedJob): boolean => job.Type === "batch" || job.Type === "sysbatch";
+
+/** Returns the tasks of all groups of a job. */
+export function listTasks(job: UnvalidatedJob): UnvalidatedTask[] {
+  return (job.TaskGroups ?? []).flatMap((group) => group.Tasks ?? []);
+}
 
 type Messages = readonly (string | false | undefined)[];
 
@@ -52,6 +71,11 @@ export function checkEachTask(job: UnvalidatedJob, check: (task: UnvalidatedTask
   return checkEachGroup(job, (group) =>
     (group.Tasks ?? []).flatMap((task) => check(task).map((message) => message && `task ${task.Name}: ${message}`)),
   );
+}
+
+/** Returns the value of a field that the platform's own jobs never set, so that ApiJob does not declare it. */
+export function readOtherField(part: object, field: string): unknown {
+  return (part as Readonly<Record<string, unknown>>)[field];
 }
 
 /** Returns all strings nested in a value, including object keys. */
@@ -74,22 +98,3 @@ export function findEnvVariableNames(value: unknown): ReadonlySet<string> {
       .match(/[A-Z][A-Z0-9_]{2,}/g),
   );
 }
-
-/** @deprecated Use {@link Unvalidated}. */
-export type { Unvalidated as Read };
-/** @deprecated Use {@link UnvalidatedJob}. */
-export type { UnvalidatedJob as ReadJob };
-/** @deprecated Use {@link UnvalidatedGroup}. */
-export type { UnvalidatedGroup as ReadGroup };
-/** @deprecated Use {@link UnvalidatedTask}. */
-export type { UnvalidatedTask as ReadTask };
-/** @deprecated Use {@link UnvalidatedTemplate}. */
-export type { UnvalidatedTemplate as ReadTemplate };
-/** @deprecated Use {@link checkEachGroup}. */
-export { checkEachGroup as groups };
-/** @deprecated Use {@link checkEachTask}. */
-export { checkEachTask as tasks };
-/** @deprecated Use {@link collectNestedStrings}. */
-export { collectNestedStrings as texts };
-/** @deprecated Use {@link findEnvVariableNames}. */
-export { findEnvVariableNames as keysNamedIn };

@@ -1,8 +1,8 @@
 /** The guardrails that apply to every job. They check the rendered JSON, not the construct that produced it. */
 import { DECLARED_SERVICE_PREFIX } from "../../contracts/declared-services";
-import type { Secret } from "../../contracts/secrets";
 import { EGRESS_NETWORK, HOST_NETWORK, JOBS, NODE_CLASS } from "../../contracts/services";
-import { knownJobFieldsRule, JobFieldTypeError } from "./fields";
+import type { Environment } from "../../environments/schema";
+import { knownJobFieldsRule, JobFieldTypeError, validJobFieldsRule } from "./fields";
 import { workerRequiresLeaseRule } from "./lease";
 import {
   checkEachGroup,
@@ -25,25 +25,43 @@ function isPortlessService({ ID = "" }: UnvalidatedJob, { Networks = [] }: Unval
   return ID.startsWith(DECLARED_SERVICE_PREFIX) && !Networks.some((it) => it.ReservedPorts ?? it.DynamicPorts);
 }
 
+/** Returns whether a job, group or task has a constraint that only the witness meets. */
+function demandsWitness(part: object, environment: Environment | undefined): boolean {
+  const witness = new Map([
+    ["${node.class}", NODE_CLASS.witness],
+    ["${node.unique.name}", environment?.witness.name],
+  ]);
+  return ((part as UnvalidatedGroup).Constraints ?? []).some(
+    ({ LTarget = "", Operand = "=", RTarget = "" }) =>
+      ["=", "==", "is"].includes(Operand) && witness.get(LTarget) === RTarget,
+  );
+}
+
 export const JOB_RULES: readonly JobRule[] = [
   // This rule must come first: the others rely on the field types that it checks.
+  validJobFieldsRule,
   knownJobFieldsRule,
   {
     id: "no-witness",
     rule: "Every task group carries `${node.class} != witness`",
+    waivable: false,
     defects: [
       "a group without the constraint",
       "the constraint turned round",
       "one group of several without the constraint",
       "the constraint on another attribute",
       "the constraint against another class",
+      "a second constraint that demands the witness",
     ],
-    check: (job) =>
+    check: (job, _secrets, environment) =>
       checkEachGroup(job, (group) => [
         !group.Constraints?.some(
           (c) => c.LTarget === "${node.class}" && c.Operand === "!=" && c.RTarget === NODE_CLASS.witness,
         ) &&
-          "has no constraint ${node.class} != witness, so it could be placed on the witness. Fix: add notOnWitness() to its constraints",
+          "has no constraint ${node.class} != witness, so it could be placed on the witness. " +
+            'Fix: keep { LTarget: "${node.class}", Operand: "!=", RTarget: "witness" }; a patch extends Constraints with { add: [ … ] }',
+        [job, group, ...(group.Tasks ?? [])].some((part) => demandsWitness(part, environment)) &&
+          "is constrained to the witness, which runs no jobs. Fix: remove that constraint",
       ]),
   },
   singleWorkerRule,
@@ -53,6 +71,7 @@ export const JOB_RULES: readonly JobRule[] = [
   {
     id: "tailnet-ports",
     rule: "Ports are published on host network `tailnet` only",
+    waivable: true,
     defects: [
       "a port on the default network",
       "a port on a public network",
@@ -87,7 +106,7 @@ export const JOB_RULES: readonly JobRule[] = [
           Config.network_mode !== EGRESS_NETWORK &&
           `sets network_mode ${JSON.stringify(Config.network_mode)}: it bypasses the host network. Fix: remove it`,
         Config.port_map !== undefined && "uses port_map, which publishes on every address. Fix: use ports",
-        Config.privileged !== undefined && "is privileged: it could open any port. Fix: remove it",
+        Config.privileged === true && "is privileged: it could open any port. Fix: remove it",
       ]),
     ],
   },
@@ -95,16 +114,19 @@ export const JOB_RULES: readonly JobRule[] = [
   {
     id: "pinned-images",
     rule: "Images are pinned by digest. An unpinned image gets a placeholder digest and cannot be deployed",
+    waivable: true,
     defects: ["a mutable tag", "a tag beside a digest", "a tag of an image that is pulled ahead", "no tag at all"],
     check: (job) =>
       checkEachTask(job, (task) => [
         !/^[^@:]+(:\d+\/[^@:]+)?@sha256:[0-9a-f]{64}$/.test(task.Config?.image ?? "") &&
-          `image ${task.Config?.image ?? "(none)"} is not pinned by digest: a tag can be moved to another image. Fix: pin it in images.lock.json`,
+          `image ${task.Config?.image ?? "(none)"} is not pinned by digest: a tag can be moved to another image. ` +
+            "Fix: write NAME@sha256:DIGEST, without a tag (docker buildx imagetools inspect NAME:TAG prints the digest)",
       ]),
   },
   {
     id: "checked-services",
     rule: "A service has a health check, a rationale for its timings, and restart, reschedule and update policies, but no hard CPU limit. A batch job has a rationale and a restart policy",
+    waivable: true,
     defects: [
       "a service without health check",
       "a check that outlasts its interval",
@@ -131,7 +153,7 @@ export const JOB_RULES: readonly JobRule[] = [
         ...(group.Services ?? []).map(
           (service) =>
             !service.Checks?.length &&
-            `service ${service.Name} has no health check: it would receive traffic while unhealthy. Fix: add a Probe`,
+            `service ${service.Name} has no health check: it would receive traffic while unhealthy. Fix: add a check`,
         ),
         ...(group.Services ?? []).flatMap((service) =>
           (service.Checks ?? []).map(
@@ -148,10 +170,10 @@ export const JOB_RULES: readonly JobRule[] = [
           job.ID !== JOBS.backupStream &&
           !isPortlessService(job, group) &&
           !group.Services?.length &&
-          "registers no service, so nothing checks it. Fix: add one with a Probe",
+          "registers no service, so nothing checks it. Fix: add a service with a check to the group",
         !isBatch(job) &&
           (group.Tasks ?? []).some((task) => task.Config?.cpu_hard_limit) &&
-          "has a hard CPU limit: throttling would delay its health checks and lease renewals. Fix: remove cpuHardLimit",
+          "has a hard CPU limit: throttling would delay its health checks and lease renewals. Fix: remove cpu_hard_limit",
         !isBatch(job) && Object.keys(group.Update ?? {}).length === 0 && "has no update policy. Fix: add one",
         !isBatch(job) &&
           job.Type !== "system" &&
@@ -163,6 +185,7 @@ export const JOB_RULES: readonly JobRule[] = [
   {
     id: "quiet-templates",
     rule: "Templates and Vault blocks use change_mode noop",
+    waivable: true,
     defects: ["a template that restarts", "a template that runs a script", "a Vault token that restarts"],
     check: (job) =>
       checkEachTask(job, (task) => [
@@ -182,13 +205,14 @@ export const JOB_RULES: readonly JobRule[] = [
  * Returns a job's violations of all rules, each prefixed with the rule's ID. If a field has the wrong type, only that
  * violation is returned.
  */
-export function jobViolations(job: UnvalidatedJob, secrets?: readonly Secret[]): string[] {
+export function jobViolations(...args: Parameters<JobRule["check"]>): string[] {
+  const [job] = args;
   const violationsOf = (rule: JobRule): string[] =>
-    rule.check(job, secrets).map((message) => `[${rule.id}] ${job.ID}: ${message}`);
+    rule.check(...args).map((message) => `[${rule.id}] ${job.ID}: ${message}`);
   try {
     return JOB_RULES.flatMap(violationsOf);
   } catch (error) {
-    if (error instanceof JobFieldTypeError) return [`[${knownJobFieldsRule.id}] ${job.ID}: ${error.message}`];
+    if (error instanceof JobFieldTypeError) return [`[${validJobFieldsRule.id}] ${job.ID}: ${error.message}`];
     throw error;
   }
 }

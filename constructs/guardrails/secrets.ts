@@ -7,8 +7,11 @@ import {
   findEnvVariableNames,
   checkEachTask,
   collectNestedStrings,
+  readOtherField,
   type JobRule,
+  type UnvalidatedGroup,
   type UnvalidatedTask,
+  type UnvalidatedTemplate,
 } from "./rule";
 import { findHardcodedSecretKeys } from "./templates";
 
@@ -41,26 +44,61 @@ export function detectSecrets(text: string): string[] {
   return SECRET_DETECTORS.filter(([, pattern]) => pattern.test(text)).map(([what]) => what);
 }
 
-const isSecret = (key: string): boolean => SECRET_KEYS.has(key) || SECRET_LIKE_NAME_PATTERN.test(key);
-
-/** Returns the names of the secret environment variables that a text assigns, as in `API_TOKEN=plain`. */
-function findAssignedSecretKeys(text: string): string[] {
-  return [...text.matchAll(/(?<![\w.$])([A-Z][A-Z0-9_]{2,})\s*=/g)]
+/** Returns the names of the secret environment variables that a value's strings assign, as in `API_TOKEN=plain`. */
+function findAssignedSecretKeys(value: unknown, keys: ReadonlySet<string>): string[] {
+  return collectNestedStrings(value)
+    .flatMap((text) => [...text.matchAll(/(?<![\w.$])([A-Z][A-Z0-9_]{2,})\s*=/g)])
     .map(([, key]) => key)
-    .filter((key) => SECRET_KEYS.has(key));
+    .filter((key) => keys.has(key));
 }
 
 /** Returns the names of the secret environment variables that are keys of a map, or are assigned inside its values. */
-function findSecretKeysInMap(map: unknown): string[] {
+function findSecretKeysInMap(map: unknown, keys: ReadonlySet<string>): string[] {
   return [
-    ...Object.keys(map ?? {}).filter(isSecret),
-    ...collectNestedStrings(Object.values(map ?? {})).flatMap(findAssignedSecretKeys),
+    ...Object.keys(map ?? {}).filter((key) => keys.has(key) || SECRET_LIKE_NAME_PATTERN.test(key)),
+    ...findAssignedSecretKeys(Object.values(map ?? {}), keys),
   ];
 }
 
-/** Returns the `Meta` of a job, group, task or service. ApiJob declares that field only on the job. */
-function metaOf(part: object): unknown {
-  return Object.entries(part).find(([key]) => key === "Meta")?.[1];
+/** Returns the keys of an env file that are named like a secret and have a literal value. */
+function findLiteralSecretKeys(
+  { Envvars, EmbeddedTmpl = "" }: UnvalidatedTemplate,
+  keys: ReadonlySet<string>,
+): string[] {
+  const literals = Envvars ? [...EmbeddedTmpl.matchAll(/^[ \t]*(?:export )?(\w+)[ \t]*=(?!.*\{\{).*\w/gm)] : [];
+  return literals.map(([, key]) => key).filter((key) => keys.has(key) || SECRET_LIKE_NAME_PATTERN.test(key));
+}
+
+/** Matches the names of the Docker options, HTTP headers and download options that take a credential. */
+const CREDENTIAL_OPTION = /^(password|authorization|sshkey|aws_access_(key_secret|token))$|(^|[-_.])(token|api-?key)$/i;
+
+/** Returns the options in a value that hold a credential, other than by interpolation of a variable. */
+function findCredentialOptions(value: unknown): string[] {
+  if (typeof value !== "object" || value === null) return [];
+  return Object.entries(value).flatMap(([key, child]) =>
+    (CREDENTIAL_OPTION.test(key) || SECRET_LIKE_NAME_PATTERN.test(key)) && !String(child).includes("${")
+      ? [key]
+      : findCredentialOptions(child),
+  );
+}
+
+const metaOf = (part: object): unknown => readOtherField(part, "Meta");
+
+function serviceViolations({ Services = [] }: Pick<UnvalidatedGroup, "Services">, keys: ReadonlySet<string>): string[] {
+  return Services.flatMap((service) => [
+    ...exposedSecretMessages(`meta of service ${service.Name}`, [
+      ...findSecretKeysInMap(metaOf(service), keys),
+      ...findSecretKeysInMap(readOtherField(service, "CanaryMeta"), keys),
+    ]),
+    ...exposedSecretMessages(
+      `tags of service ${service.Name}`,
+      findAssignedSecretKeys([service.Tags, readOtherField(service, "CanaryTags")], keys),
+    ),
+    ...exposedSecretMessages(`checks of service ${service.Name}`, [
+      ...findAssignedSecretKeys(service.Checks, keys),
+      ...findCredentialOptions(service.Checks),
+    ]),
+  ]);
 }
 
 const exposedSecretMessages = (what: string, keys: readonly string[]): string[] =>
@@ -88,16 +126,25 @@ function taskViolations(
   job: string | undefined,
   task: UnvalidatedTask,
   catalog: readonly Secret[],
+  keys: ReadonlySet<string>,
 ): (string | false)[] {
   const callsVault = job === VAULT_API_TASK.job && task.Name === VAULT_API_TASK.task;
   return [
-    ...exposedSecretMessages("plain environment", findSecretKeysInMap(task.Env)),
-    ...exposedSecretMessages("command line", collectNestedStrings(task.Config).flatMap(findAssignedSecretKeys)),
-    ...exposedSecretMessages("meta", findSecretKeysInMap(metaOf(task))),
+    ...exposedSecretMessages("plain environment", findSecretKeysInMap(task.Env, keys)),
+    ...exposedSecretMessages(
+      "command line",
+      findAssignedSecretKeys([task.Config, readOtherField(task, "Actions")], keys),
+    ),
+    ...exposedSecretMessages("options", findCredentialOptions([task.Config, readOtherField(task, "Artifacts")])),
+    ...exposedSecretMessages("meta", findSecretKeysInMap(metaOf(task), keys)),
+    ...serviceViolations(task as Pick<UnvalidatedGroup, "Services">, keys),
     ...(task.Templates ?? []).flatMap((template) =>
       exposedSecretMessages(
         `template ${template.DestPath}, not as a field inside {{ with secret … }} or {{ with nomadVar "secrets/…" }}`,
-        findHardcodedSecretKeys(template.EmbeddedTmpl ?? "", SECRET_KEYS, template.Envvars === true),
+        [
+          ...findHardcodedSecretKeys(template.EmbeddedTmpl ?? "", SECRET_KEYS, template.Envvars === true),
+          ...findLiteralSecretKeys(template, keys),
+        ],
       ),
     ),
     task.Vault !== undefined &&
@@ -127,6 +174,7 @@ export const secretsFromStoreRule: JobRule = {
     "Only the Vault snapshot task gets a Vault token. " +
     "Among jobs with secrets, only the guardian and the backup jobs get their Nomad token. " +
     "`NEXT_PUBLIC_API_TOKEN` is forbidden",
+  waivable: false,
   defects: [
     "a secret as plain environment",
     "a secret of the platform as plain environment",
@@ -162,10 +210,16 @@ export const secretsFromStoreRule: JobRule = {
     "the Vault token as a file",
     "a private key in a template",
     "a password in a URL",
+    "a registry's password",
+    "a credential in a check's header",
+    "a secret in the meta of a task's service",
+    "a secret in an env file that only its name gives away",
   ],
   check: (job, catalog = SECRETS) => {
     const named = findEnvVariableNames(job);
     const text = JSON.stringify(job);
+    const own = catalog.filter(({ readers }) => readers.some((reader) => reader === job.ID));
+    const keys = new Set([...SECRET_KEYS, ...own.map(({ field }) => field)]);
     return [
       ...Object.keys(FORBIDDEN_KEYS)
         .filter((key) => named.has(key))
@@ -173,21 +227,12 @@ export const secretsFromStoreRule: JobRule = {
       ...detectSecrets(text).map(
         (what) => `contains what looks like ${what}. Fix: move it to the secret store and read it in a template`,
       ),
-      ...exposedSecretMessages("meta", findSecretKeysInMap(job.Meta)),
+      ...exposedSecretMessages("meta", findSecretKeysInMap(job.Meta, keys)),
       ...checkEachGroup(job, (group) => [
-        ...exposedSecretMessages("meta", findSecretKeysInMap(metaOf(group))),
-        ...(group.Services ?? []).flatMap((service) => [
-          ...exposedSecretMessages(`meta of service ${service.Name}`, findSecretKeysInMap(metaOf(service))),
-          ...exposedSecretMessages(
-            `tags of service ${service.Name}`,
-            (service.Tags ?? []).flatMap(findAssignedSecretKeys),
-          ),
-        ]),
+        ...exposedSecretMessages("meta", findSecretKeysInMap(metaOf(group), keys)),
+        ...serviceViolations(group, keys),
       ]),
-      ...checkEachTask(job, (task) => taskViolations(job.ID, task, catalog)),
+      ...checkEachTask(job, (task) => taskViolations(job.ID, task, catalog, keys)),
     ];
   },
 };
-
-/** @deprecated Use {@link secretsFromStoreRule}. */
-export { secretsFromStoreRule as secretsFromVault };

@@ -93,8 +93,3 @@ export function listNomadVariableReads(template: string): (string | undefined)[]
     ),
   );
 }
-
-/** @deprecated Use {@link findHardcodedSecretKeys}. */
-export { findHardcodedSecretKeys as plainlyAssigned };
-/** @deprecated Use {@link listNomadVariableReads}. */
-export { listNomadVariableReads as variablesRead };

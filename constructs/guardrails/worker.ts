@@ -1,13 +1,16 @@
 /** Guardrails that keep the worker a singleton, and prevent other jobs from starting the worker's background tasks. */
+import { posix } from "node:path";
 import { WORKER_ONLY_KEYS } from "../../contracts/env";
 import { SECRETS, getSecretVariablePath } from "../../contracts/secrets";
 import { JOB_NAME_BY_APP_SERVICE, APP_SERVICES, JOBS, listDeployedJobNames } from "../../contracts/services";
-import { listReadableVariablePaths } from "../../contracts/variables";
+import { getTuningVariablePath, listReadableVariablePaths } from "../../contracts/variables";
 import {
   checkEachGroup,
   findEnvVariableNames,
   checkEachTask,
   collectNestedStrings,
+  listTasks,
+  readOtherField,
   type JobRule,
   type UnvalidatedGroup,
   type UnvalidatedJob,
@@ -19,8 +22,16 @@ import { listNomadVariableReads } from "./templates";
  * Matches any reference in a command or script to the worker's entry point, src/jobs/worker.ts in the backend image.
  */
 const ENTRY_POINT = /(?<![\w-])jobs\/worker(?![\w-])/;
-const runsWorker = (task: UnvalidatedTask): boolean =>
-  collectNestedStrings([task.Config, task.Env, task.Templates]).some((text) => ENTRY_POINT.test(text));
+const namesEntryPoint = (value: unknown): boolean => collectNestedStrings(value).some((text) => ENTRY_POINT.test(text));
+
+/** Returns the words of a task's command line, each resolved as a path in its working directory. */
+function listCommandPaths({ Config = {} }: UnvalidatedTask): string[] {
+  return collectNestedStrings([Config.entrypoint, Config.command, Config.args])
+    .flatMap((text) => text.split(/\s+/))
+    .map((word) => posix.join(String(Config.work_dir ?? ""), word));
+}
+
+const runsWorker = (task: UnvalidatedTask): boolean => namesEntryPoint([task, listCommandPaths(task)]);
 
 /** Job blocks that make Nomad run a job more than once. */
 const MULTI_RUN_BLOCKS = ["Periodic", "ParameterizedJob", "Multiregion"];
@@ -42,12 +53,15 @@ function disconnectViolation({ Disconnect }: UnvalidatedGroup): string | false {
   );
 }
 
-function workerJobViolations(job: UnvalidatedJob): string[] {
+function workerJobViolations(job: UnvalidatedJob, namespace = job.Namespace): string[] {
   const count = job.TaskGroups?.length ?? 0;
   return [
     ...(job.Type === "service"
       ? []
       : [`has type ${job.Type}: only a service job keeps one allocation running. Fix: use a singleton group`]),
+    ...(job.Namespace === namespace
+      ? []
+      : [`is in namespace ${job.Namespace}: it would not share the lease of ${namespace}. Fix: remove this job`]),
     ...MULTI_RUN_BLOCKS.filter((key) => Object.hasOwn(job, key)).map(
       (key) => `has ${key}: it would start more workers. Fix: remove it`,
     ),
@@ -72,18 +86,28 @@ function workerJobViolations(job: UnvalidatedJob): string[] {
 
 /** Checks that only one task runs the worker's entry point, and only in the worker job. */
 function entryPointViolations(job: UnvalidatedJob): string[] {
+  const alongside = `runs the worker's program (src/jobs/worker.ts): it would run alongside ${JOBS.worker}. Fix: run it in ${JOBS.worker} only`;
+  // A check can run a script, and a command can interpolate the meta of its group or job.
+  const outsideTasks = checkEachGroup(job, (group) => [
+    namesEntryPoint([{ ...job.Meta, rationale: "" }, readOtherField(group, "Meta"), group.Services]) && alongside,
+  ]);
   if (job.ID !== JOBS.worker)
-    return checkEachTask(job, (task) => [
-      runsWorker(task) &&
-        `runs the worker's program (src/jobs/worker.ts): it would run alongside ${JOBS.worker}. Fix: run it in ${JOBS.worker} only`,
-    ]);
-  const running = (job.TaskGroups ?? []).flatMap((group) => group.Tasks ?? []).filter(runsWorker);
-  return running.length > 1
-    ? [
-        `tasks ${running.map((task) => task.Name).join(", ")} all run the worker's program (src/jobs/worker.ts): ` +
-          `market data ingestion and trade reconciliation would run twice. Fix: keep one of these tasks`,
-      ]
-    : [];
+    return [...outsideTasks, ...checkEachTask(job, (task) => [runsWorker(task) && alongside])];
+  const running = listTasks(job).filter(runsWorker);
+  const twice = "market data ingestion and trade reconciliation would run twice";
+  return [
+    ...outsideTasks,
+    ...(running.length > 1
+      ? [
+          `tasks ${running.map((task) => task.Name).join(", ")} all run the worker's program (src/jobs/worker.ts): ` +
+            `${twice}. Fix: keep one of these tasks`,
+        ]
+      : []),
+    ...checkEachTask(job, (task) => [
+      (listCommandPaths(task).filter(namesEntryPoint).length > 1 || namesEntryPoint(readOtherField(task, "Actions"))) &&
+        `starts the worker's program more than once: ${twice}. Fix: start it once`,
+    ]),
+  ];
 }
 
 /** Guardrail: the worker's job allows exactly one allocation. */
@@ -92,6 +116,7 @@ export const singleWorkerRule: JobRule = {
   rule:
     "The worker is a service job with count 1, scaling 1 to 1, no canary or spread, and explicit restart and update policies. " +
     "It is replaced as soon as its node is lost, and its program runs in only one task",
+  waivable: false,
   defects: [
     "count 2",
     "scaling up to 2",
@@ -112,8 +137,14 @@ export const singleWorkerRule: JobRule = {
     "the worker's program in the API",
     "the worker's program in a script of another job",
     "the worker's program in two tasks",
+    "the worker's program twice in one command",
+    "the worker's program below a working directory",
+    "the worker's program in a check",
   ],
-  check: (job) => [...(job.ID === JOBS.worker ? workerJobViolations(job) : []), ...entryPointViolations(job)],
+  check: (job, _secrets, environment) => [
+    ...(job.ID === JOBS.worker ? workerJobViolations(job, environment?.nomad.namespace) : []),
+    ...entryPointViolations(job),
+  ],
 };
 
 /**
@@ -132,6 +163,7 @@ export const workerOnlyEnvRule: JobRule = {
     "Only the worker sets `BINGX_WS_ENABLED`, scheduler intervals, or Binance's WebSocket, " +
     "polling and backfill switches (which the Binance jobs may also set), whether in its environment, " +
     "a template or a command line",
+  waivable: false,
   defects: [
     "the market data socket in the API",
     "a scheduler interval in a template of the API",
@@ -141,16 +173,27 @@ export const workerOnlyEnvRule: JobRule = {
     "the market data socket in an argument",
     "the market data socket in a command",
     "the market data socket in an entrypoint",
+    "the worker's tuning in another job",
+    "a variable that could be the worker's tuning",
   ],
   check: (job) => {
     if (job.ID === JOBS.worker) return [];
     return checkEachTask(job, (task) => {
       const named = findEnvVariableNames([task.Env, task.Config, task.Templates]);
-      return [...WORKER_ONLY_KEYS]
+      const readsTuning = (task.Templates ?? [])
+        .flatMap(({ EmbeddedTmpl = "" }) => listNomadVariableReads(EmbeddedTmpl))
+        .some((path) => path === undefined || path.includes(getTuningVariablePath("worker")));
+      const keys = [...WORKER_ONLY_KEYS]
         .filter((key) => named.has(key) && !(BINANCE_JOBS.includes(job.ID) && key.startsWith("BINANCE_")))
         .map(
           (key) => `sets ${key}: the same scheduler would run in a second process. Fix: set it in ${JOBS.worker} only`,
         );
+      return [
+        ...keys,
+        readsTuning &&
+          "reads the worker's tuning, or a variable whose path is not written out: " +
+            "the worker's schedulers could run in a second process. Fix: read other variables, each by its literal path",
+      ];
     });
   },
 };
@@ -159,6 +202,7 @@ export const workerOnlyEnvRule: JobRule = {
 export const readsOnlyOwnVariablesRule: JobRule = {
   id: "own-variables",
   rule: "A job's templates read only its own Nomad variables and secrets, each by its literal path",
+  waivable: true,
   defects: [
     "the worker's tuning in the API",
     "the worker's tuning in a job that is no service of the app",
@@ -178,22 +222,16 @@ export const readsOnlyOwnVariablesRule: JobRule = {
     return checkEachTask(job, (task) =>
       (task.Templates ?? []).flatMap((template) =>
         listNomadVariableReads(template.EmbeddedTmpl ?? "")
-          .filter((path) => path === undefined || !own.includes(path))
+          // Nomad lets every job read the variables below nomad/jobs/ID.
+          .filter((path) => !own.some((it) => it === path) && !`${path}/`.startsWith(`nomad/jobs/${job.ID}/`))
           .map(
             (path) =>
               `template ${template.DestPath} reads ` +
               `${path === undefined ? "variables without naming their path" : `variable ${path}`}: ` +
               `another service's settings could start that service's scheduled work in this job too, and this job may not read its secrets. ` +
-              `Fix: read ${own.length ? own.map((p) => `"${p}"`).join(" or ") : "none, or make the job a service of the app"}`,
+              `Fix: read ${own.length ? own.map((p) => `"${p}"`).join(" or ") : `"nomad/jobs/${job.ID}"`}`,
           ),
       ),
     );
   },
 };
-
-/** @deprecated Use {@link readsOnlyOwnVariablesRule}. */
-export { readsOnlyOwnVariablesRule as ownVariables };
-/** @deprecated Use {@link singleWorkerRule}. */
-export { singleWorkerRule as singleWorker };
-/** @deprecated Use {@link workerOnlyEnvRule}. */
-export { workerOnlyEnvRule as workerOnlyEnv };

@@ -3,6 +3,8 @@ import { ProblemError } from "../../contracts/problem";
 import { type Secret, buildSecretCatalog } from "../../contracts/secrets";
 import { JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
+import { listTasks } from "../guardrails/rule";
+import { renderJob } from "../nomad/render";
 import type { JobSpec } from "../nomad/spec";
 import { secretSyntax, type SecretSyntax } from "./secret-syntax";
 
@@ -25,7 +27,8 @@ export function requireSecretsDelivered(env: Environment, jobs: readonly JobSpec
     { undelivered },
     `secrets are declared for jobs that would start without them:\n` +
       undelivered.map(({ job, field }) => `  ${job}: no template reads ${field}\n`).join("") +
-      `Fix: add the field to the job's secretEnvTemplate, or remove its path from the job's reads in contracts/services.ts`,
+      `Fix: if a patch changes the job's Templates, address them by DestPath instead of replacing the list. ` +
+      `Otherwise add the field to the job's secretEnvTemplate, or remove its path from the job's reads in contracts/services.ts`,
   );
 }
 
@@ -34,12 +37,12 @@ function withheldSecrets({ dataPlane: { backup } }: Environment, { id }: JobSpec
   return id === JOBS.backup && backup.clusterSnapshots.consul.permitted ? [] : ["CONSUL_SNAPSHOT_TOKEN"];
 }
 
-function secretBlocks({ group }: JobSpec): string[] {
-  return group.tasks.flatMap(({ templates = [] }) =>
-    templates
+function secretBlocks(job: JobSpec): string[] {
+  return listTasks(renderJob(job)).flatMap(({ Templates = [] }) =>
+    Templates.map(({ EmbeddedTmpl }) => String(EmbeddedTmpl))
       // Splitting the bundled programs, which have no template actions, would only slow synth down.
-      .filter(({ data }) => data.includes("{{"))
-      .flatMap(({ data }) => data.split(/(?=\{\{ with (?:secret|nomadVar) )/)),
+      .filter((data) => data.includes("{{"))
+      .flatMap((data) => data.split(/(?=\{\{ with (?:secret|nomadVar) )/)),
   );
 }
 

@@ -1,12 +1,14 @@
 /** Deploys a Nomad job as a Terraform resource, and waits until the deployment is healthy. */
-import { Job } from "@cdktf/provider-nomad/lib/job";
+import { Job, type JobConfig } from "@cdktf/provider-nomad/lib/job";
 import { TerraformLocal, type ITerraformDependable, type TerraformResourceLifecycle } from "cdktf";
 import { Construct } from "constructs";
 import { escapeJsonDocument } from "../../contracts/escaping";
 import { UNPINNED_DIGEST } from "../../contracts/images";
 import { Duration } from "../../contracts/units";
-import { renderJobJson } from "./render";
-import { isScheduledGroup, type GroupSpec, type JobSpec, type PeriodicGroup, type SysbatchGroup } from "./spec";
+import { isBatch, listTasks, type UnvalidatedJob } from "../guardrails/rule";
+import type { ApiJob } from "./api";
+import { renderJob, stableJson } from "./render";
+import type { JobSpec } from "./spec";
 
 /** @deprecated Import from contracts/escaping.ts. */
 export { escapeTemplates, unescapeTemplates } from "../../contracts/escaping";
@@ -31,7 +33,6 @@ export class NomadJob extends Construct {
     super(scope, id);
     const { job } = props;
     this.spec = job;
-    const timeout = deployTimeout(job).toString();
     const unpinned = unpinnedImages(job);
     const preconditions = [
       ...(props.preconditions ?? []),
@@ -39,64 +40,70 @@ export class NomadJob extends Construct {
         ? unpinnedImagePrecondition(this, job.id, unpinned)
         : []),
     ];
-    this.resource = new Job(this, "job", {
-      jobspec: escapeJsonDocument(renderJobJson(job)),
-      json: true,
-      // Wait for the deployment. With the default `detach = true`, the apply returns before the deployment is healthy,
-      // and hides an auto-revert.
-      detach: false,
-      deregisterOnDestroy: true,
-      purgeOnDestroy: true,
-      timeouts: { create: timeout, update: timeout },
+    this.resource = declareJobResource(this, renderJob(job), deployTimeout(job), {
       dependsOn: props.dependsOn,
       lifecycle: {
         ...(props.preventDestroy ? { preventDestroy: true } : {}),
         ...(preconditions.length > 0 ? { precondition: preconditions } : {}),
       },
     });
-    this.resource.overrideLogicalId(job.id);
   }
+}
+
+/** Declares the nomad_job resource that submits a job and waits for its deployment. Its name is the job's ID. */
+export function declareJobResource(
+  scope: Construct,
+  job: ApiJob,
+  timeout: Duration,
+  meta: Pick<JobConfig, "dependsOn" | "lifecycle">,
+): Job {
+  const resource = new Job(scope, "job", {
+    jobspec: escapeJsonDocument(stableJson(job)),
+    json: true,
+    // Wait for the deployment. With the default `detach = true`, the apply returns before the deployment is healthy,
+    // and hides an auto-revert.
+    detach: false,
+    deregisterOnDestroy: true,
+    purgeOnDestroy: true,
+    timeouts: { create: `${timeout}`, update: `${timeout}` },
+    ...meta,
+  });
+  resource.overrideLogicalId(job.ID);
+  return resource;
 }
 
 const DEPLOY_TIMEOUT_MARGIN = Duration.minutes(5);
+/** Nomad's defaults, in nanoseconds. */
+const DEFAULT_DEADLINES = { HealthyDeadline: 300e9, ProgressDeadline: 600e9 } as const;
 
-/**
- * Returns how long an apply waits for a job's deployment. It exceeds the longest possible deployment, so that Terraform
- * does not time out just before a success or a revert. Replicas are updated one at a time, and each may wait for its
- * predecessor's full drain and then for its own healthy deadline.
- */
-export function deployTimeout({ group }: JobSpec): Duration {
-  // A periodic job has no deployment. It is only registered, and its next run uses the new version.
-  if (isScheduledGroup(group)) return DEPLOY_TIMEOUT_MARGIN;
-  const drain = Duration.ms(
-    Math.max(...group.tasks.map((task) => task.killTimeout.milliseconds)) + group.shutdownDelay.milliseconds,
-  );
-  const step = drain.plus(group.update.healthyDeadline);
-  const longest = step.isLongerThan(group.update.progressDeadline) ? step : group.update.progressDeadline;
-  return longest.times(countUpdateSteps(group)).plus(DEPLOY_TIMEOUT_MARGIN);
+/** Returns how long an apply waits for a generated job's deployment. */
+export function deployTimeout(job: JobSpec): Duration {
+  return computeDeployTimeout(renderJob(job), job.group.kind === "system" ? job.group.nodes : 2);
 }
 
-function countUpdateSteps(group: Exclude<GroupSpec, PeriodicGroup | SysbatchGroup>): number {
-  switch (group.kind) {
-    case "replicated":
-      return group.count + group.canary.count;
-    case "system":
-      return group.nodes;
-    case "singleton":
-      return 1;
-  }
+/**
+ * Returns a time that exceeds a job's longest possible deployment, so that Terraform does not time out just before a
+ * success or a revert. Replicas are updated one at a time, and each may wait for its predecessor's full drain and then
+ * for its own healthy deadline.
+ * @param nodes number of nodes that a system job runs on
+ */
+export function computeDeployTimeout(job: UnvalidatedJob, nodes: number): Duration {
+  // A periodic job has no deployment. It is only registered, and its next run uses the new version.
+  if (isBatch(job)) return DEPLOY_TIMEOUT_MARGIN;
+  const longest = (job.TaskGroups ?? []).map(({ Count = 1, Update, ShutdownDelay = 0, Tasks = [] }) => {
+    const { HealthyDeadline, ProgressDeadline, Canary = 0 } = { ...DEFAULT_DEADLINES, ...Update };
+    const drain = Math.max(0, ...Tasks.map(({ KillTimeout = 0 }) => KillTimeout)) + ShutdownDelay;
+    const steps = job.Type === "system" ? nodes : Math.max(1, Count + Canary);
+    return Math.max(drain + HealthyDeadline, ProgressDeadline) * steps;
+  });
+  // The guardrails report a value that is not a number.
+  return Duration.ms(Math.ceil(Math.max(0, ...longest) / 1e6) || 0).plus(DEPLOY_TIMEOUT_MARGIN);
 }
 
 /** Returns the repositories of the job's images that have no digest yet. */
 export function unpinnedImages(job: JobSpec): string[] {
-  return [
-    ...new Set(
-      job.group.tasks
-        .map((task) => task.image)
-        .filter((image) => image.endsWith(UNPINNED_DIGEST))
-        .map((image) => image.split("@")[0]),
-    ),
-  ];
+  const images = listTasks(renderJob(job)).map(({ Config }) => String(Config?.image));
+  return [...new Set(images.filter((image) => image.endsWith(UNPINNED_DIGEST)).map((image) => image.split("@")[0]))];
 }
 
 /**

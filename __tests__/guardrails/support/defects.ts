@@ -21,9 +21,9 @@ import {
 const WORKER_PROGRAM = ["run", "src/jobs/worker.ts"];
 
 export const DEFECTS: readonly (readonly [rule: string, defect: string, key: JobKey, edits: Edits])[] = [
-  ["known-fields", "a field of the job that Nomad does not know", "api", { Contraints: [] }],
-  ["known-fields", "a field in another case, which Nomad takes", "worker", { [`${GROUP}.count`]: 2 }],
-  ["known-fields", "a field of the group that Nomad ignores", "api", { [`${GROUP}.StopAfterClientDisconnect`]: 1 }],
+  ["valid-fields", "a field of the job that Nomad does not know", "api", { Contraints: [] }],
+  ["valid-fields", "a field in another case, which Nomad takes", "worker", { [`${GROUP}.count`]: 2 }],
+  ["valid-fields", "a field of the group that Nomad ignores", "api", { [`${GROUP}.StopAfterClientDisconnect`]: 1 }],
   ["known-fields", "a network of the host's mode", "api", { [`${GROUP}.Networks.0.Mode`]: "host" }],
   [
     "known-fields",
@@ -31,7 +31,7 @@ export const DEFECTS: readonly (readonly [rule: string, defect: string, key: Job
     "api",
     { [`${TASK}.Resources.Networks`]: [{ DynamicPorts: [{ Label: "open" }] }] },
   ],
-  ["known-fields", "another driver", "api", { [`${TASK}.Driver`]: "raw_exec" }],
+  ["valid-fields", "another driver", "api", { [`${TASK}.Driver`]: "raw_exec" }],
   [
     "known-fields",
     "a bind mount",
@@ -47,8 +47,8 @@ export const DEFECTS: readonly (readonly [rule: string, defect: string, key: Job
   ["known-fields", "a check that runs a script", "api", { [`${GROUP}.Services.0.Checks.0.Type`]: "script" }],
   ["known-fields", "a template from a file", "api", { [`${TASK}.Templates.0.SourcePath`]: "local/x.tpl" }],
   ["known-fields", "a volume that is no host volume", "postgres", { [`${GROUP}.Volumes.data.Type`]: "csi" }],
-  ["known-fields", "a text where a number belongs", "api", { [`${GROUP}.Networks.0.DynamicPorts.0.To`]: "8787" }],
-  ["known-fields", "no group", "api", { TaskGroups: [] }],
+  ["valid-fields", "a text where a number belongs", "api", { [`${GROUP}.Networks.0.DynamicPorts.0.To`]: "8787" }],
+  ["valid-fields", "no group", "api", { TaskGroups: [] }],
   ["no-witness", "a group without the constraint", "api", { [`${GROUP}.Constraints`]: undefined }],
   [
     "no-witness",
@@ -445,4 +445,72 @@ export const DEFECTS: readonly (readonly [rule: string, defect: string, key: Job
   ["quiet-templates", "a template that restarts", "worker", { [`${TASK}.Templates.0.ChangeMode`]: "restart" }],
   ["quiet-templates", "a template that runs a script", "api", { [`${TASK}.Templates.0.ChangeMode`]: "script" }],
   ["quiet-templates", "a Vault token that restarts", "worker", { [`${TASK}.Vault.ChangeMode`]: "restart" }],
+  [
+    "no-witness",
+    "a second constraint that demands the witness",
+    "api",
+    { Constraints: [{ LTarget: "${node.class}", RTarget: "witness" }] },
+  ],
+  [
+    "single-worker",
+    "the worker's program twice in one command",
+    "worker",
+    { [`${TASK}.Config.args.3`]: "bun src/jobs/worker.ts & exec bun" },
+  ],
+  [
+    "single-worker",
+    "the worker's program below a working directory",
+    "api",
+    { [`${TASK}.Config.work_dir`]: "/app/src/jobs", [`${TASK}.Config.args`]: ["run", "./worker.ts"] },
+  ],
+  [
+    "single-worker",
+    "the worker's program in a check",
+    "api",
+    { [`${GROUP}.Services.0.Checks.0.Args`]: WORKER_PROGRAM },
+  ],
+  [
+    "worker-only-env",
+    "the worker's tuning in another job",
+    "api",
+    env('{{ with nomadVar "gvfx/tuning/worker" }}{{ end }}'),
+  ],
+  ["worker-only-env", "a variable that could be the worker's tuning", "api", env("{{ with nomadVar $path }}{{ end }}")],
+  [
+    "leased-worker",
+    "an artifact, which could replace the lease program",
+    "worker",
+    { [`${TASK}.Artifacts`]: [{ GetterSource: "http://127.0.0.1/worker-lease.mjs" }] },
+  ],
+  [
+    "leased-worker",
+    "the host's processes, which the lease program would kill",
+    "worker",
+    { [`${TASK}.Config.pid_mode`]: "host" },
+  ],
+  [
+    "leased-worker",
+    "a mount over the lease program",
+    "worker",
+    { [`${TASK}.VolumeMounts`]: [{ Volume: "data", Destination: "/local" }] },
+  ],
+  [
+    "secrets-from-vault",
+    "a registry's password",
+    "api",
+    { [`${TASK}.Config.auth`]: [{ username: "me", password: "plain" }] },
+  ],
+  [
+    "secrets-from-vault",
+    "a credential in a check's header",
+    "api",
+    { [`${GROUP}.Services.0.Checks.0.Header`]: { Authorization: ["Bearer plain"] } },
+  ],
+  [
+    "secrets-from-vault",
+    "a secret in the meta of a task's service",
+    "api",
+    { [`${TASK}.Services`]: [{ Name: "own", Meta: { API_TOKEN: "plain" } }] },
+  ],
+  ["secrets-from-vault", "a secret in an env file that only its name gives away", "api", env("MY_PASSWORD=plain\n")],
 ];

@@ -2,10 +2,10 @@
 import { RESOURCE_RULES } from "../../../constructs/guardrails/guardrails";
 import { JOB_RULES } from "../../../constructs/guardrails/rules";
 
-const TABLE_HEADER = ["| rule | requirement | test cases |", "|---|---|---|"];
+const TABLE_HEADER = ["| rule | requirement | can be waived | test cases |", "|---|---|---|---|"];
 
-function formatRuleRow({ id, rule, defects }: (typeof RESOURCE_RULES)[number]): string {
-  return `| \`${id}\` | ${rule} | ${defects.length} |`;
+function formatRuleRow({ id, rule, waivable, defects }: (typeof RESOURCE_RULES)[number]): string {
+  return `| \`${id}\` | ${rule} | ${waivable ? (id === "protected" ? "for a job other than the worker" : "yes") : "no"} | ${defects.length} |`;
 }
 
 export function renderGuardrailsPage(): string {
@@ -14,6 +14,7 @@ export function renderGuardrailsPage(): string {
     "",
     "Guardrails check every resource of every stack in its final form, whichever construct created it (stacks/platform.ts).",
     "On a violation, `cdktf synth` fails with the rule's id, the consequence and the fix.",
+    "An environment can [waive](../guides/extend.md) some rules for one job, with a reason. Every plan, review and preview shows its waivers.",
     "Each test case is a planted defect that the rule must catch.",
     "",
     "## Jobs",

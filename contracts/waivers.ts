@@ -1,0 +1,2 @@
+/** Names the `terraform_data` resources that record the environment's waivers. Their input is the waiver. */
+export const WAIVER_RESOURCE_PREFIX = "waiver_";
