@@ -35,13 +35,16 @@ export interface PlatformStacks {
 export function declareStacks(
   app: App,
   environment: Environment,
-  images: ImageLock = findReviewContext(app)?.images ?? readEnvironmentImageLock(environment),
-  rotation: Rotation = findReviewContext(app) ? INITIAL_KEY_ROTATION_STATE : readKeyRotationFile(environment),
+  images: ImageLock = readEnvironmentImageLock(environment),
+  rotation: Rotation = readKeyRotationFile(environment),
 ): PlatformStacks {
   requireNoCredentials(environment);
+  // A review also ignores the arguments, because an app may pass the content of those files.
+  const review = findReviewContext(app);
+  if (review) [images, rotation] = [review.images, INITIAL_KEY_ROTATION_STATE];
   // A lab has a fifth stack, which creates its machines.
   const lab = environment.lab && new LabStack(app, "lab", { environment, lab: environment.lab });
-  const ca = findReviewContext(app) ? undefined : readCaFile(environment);
+  const ca = review ? undefined : readCaFile(environment);
   const foundation = new FoundationStack(app, "foundation", { environment, rotation, lab: lab?.login, deployed: !!ca });
   if (lab) foundation.addDependency(lab);
   // If the CA certificate is already known, embed it in each stack. Otherwise use a cross-stack reference to
