@@ -104,7 +104,7 @@ export function selectRuntimeImage({ runtime, backend }: ImageLock): LockedImage
   return backend.digest === null ? (runtime ?? UNPINNED_IMAGES.runtime) : { ...backend, from: "backend" };
 }
 
-/** Any role is accepted, because the file may outlive a service, and several environments may share it. */
+/** A valid entry may have any role, because the file may outlive a service, and several environments may share it. */
 function lockEntryErrors(role: string, value: unknown): string[] {
   const { digest, source, from } = (value ?? {}) as Partial<LockedImage>;
   const errors: string[] = [];
@@ -118,7 +118,10 @@ function lockEntryErrors(role: string, value: unknown): string[] {
     errors.push(`${role}.source is ${JSON.stringify(source)}; use a string, or null`);
   if (from !== undefined && (role !== "runtime" || from !== "backend"))
     errors.push(`${role}.from is ${JSON.stringify(from)}; remove it: only runtime has one, and its value is "backend"`);
-  return errors;
+  const isKnown = (IMAGE_ROLES as readonly string[]).includes(role) || role.startsWith("svc-");
+  return isKnown || errors.length === 0
+    ? errors
+    : [`${role} is not an image of the platform; remove it (roles: ${IMAGE_ROLES.join(", ")})`];
 }
 
 /** The maintained fork of MinIO. Its image contains both the server and the `mc` client. */

@@ -24,6 +24,8 @@ const withoutPlaceholder = (flags: string): string => flags.replace(/<[\w|]+>/, 
 test.each(Object.entries(released))(
   "gvfx %s still accepts every argument and option that it had in an earlier release",
   (path, before) => {
-    expect(offered.get(path)?.map(withoutPlaceholder)).toEqual(expect.arrayContaining(before.map(withoutPlaceholder)));
+    // An argument that has become optional is still accepted.
+    const accepted = offered.get(path)?.flatMap((name) => [name, name.replace("?", "")]);
+    expect(accepted?.map(withoutPlaceholder)).toEqual(expect.arrayContaining(before.map(withoutPlaceholder)));
   },
 );

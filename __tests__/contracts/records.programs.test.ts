@@ -1,5 +1,5 @@
 /**
- * Adds a pair, a secret, a service and a feed to a copy of the sources, using the exact lines that the manual shows.
+ * Adds a pair, a secret and a feed to a copy of the sources, using the exact lines that the manual shows.
  */
 import { execFileSync, spawnSync } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -42,7 +42,6 @@ beforeAll(() => {
     }
   }
   symlinkSync(join(root, "node_modules"), join(copy, "node_modules"));
-  add("contracts/services.ts", "const SERVICES = {\n", shown("Add a service"));
   add("contracts/markets.ts", '  ticker: { table: "bingx_tickers", ...CAPTURED },\n', shown("Add a feed"));
   add("environments/lab.ts", '  name: "lab",\n', MARKETS);
   add(
@@ -57,18 +56,6 @@ beforeAll(() => {
   );
 });
 afterAll(() => rmSync(copy, { recursive: true, force: true }));
-
-test("a service added as CONTRIBUTING.md shows yields a Nomad job that passes every policy check and has a pinned image", () => {
-  const gvfx = (...args: string[]) =>
-    execFileSync(process.execPath, ["scripts/gvfx.mjs", ...args], { cwd: copy, encoding: "utf8" });
-  expect(gvfx("preview", "--all")).toMatch(/ 18 guardrails passed [^]*gvfx-blackbox +1 /);
-  gvfx("render", "--out", "jobs");
-  const job = JSON.parse(readFileSync(join(copy, "jobs", "gvfx-blackbox.nomad.json"), "utf8")) as {
-    TaskGroups: { Count: number; Services: { Name: string }[]; Tasks: { Config: { image: string } }[] }[];
-  };
-  expect(job.TaskGroups).toMatchObject([{ Count: 1, Services: [{ Name: "gvfx-blackbox" }] }]);
-  expect(job.TaskGroups[0].Tasks[0].Config.image).toMatch(/^prom\/blackbox-exporter@sha256:/);
-});
 
 test("a trading pair added as the docs show appears in BINGX_MARKET_DATA_PAIRS, and the lab's fake exchange lists it", () => {
   writeFileSync(

@@ -123,9 +123,11 @@ test.each([
   expect(find("foundation", policy, "REDIS_PASSWORD")).toEqual(["gvfx-svc-redis", "operator"]);
   expect(find("foundation", "consul_acl_policy", 'service \\"gvfx-svc-redis\\"')).toEqual(["gvfx-svc-redis"]);
   expect(find("foundation", "consul_acl_policy", "gvfx-svc-bot")).toEqual([]);
-  expect(find("foundation", "consul_acl_policy", 'service_prefix \\"gvfx-svc-\\"')).toEqual(
-    expect.arrayContaining(["server-1", "server-2"]),
-  );
+  // The Nomad clients deregister the services. Those of an adopted cluster may already write every name.
+  if (store === "vault")
+    expect(find("foundation", "consul_acl_policy", 'service_prefix \\"gvfx-svc-\\"')).toEqual(
+      expect.arrayContaining(["server-1", "server-2"]),
+    );
   rmSync(folder, { recursive: true });
 });
 

@@ -4,9 +4,11 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { APP_IMAGE_ROLES, IMAGE_ROLES, parseImageLock } from "../../contracts/images";
+import { serviceJobs } from "../../constructs/jobs/service";
 import { loadEnvironment } from "../../environments/load";
 import { DockerClient } from "../../scripts/systems/docker";
 import { LabRegistry } from "../../scripts/lab/registry";
+import { withServices } from "../jobs/support/service-examples";
 
 const base = loadEnvironment("lab");
 const folder = mkdtempSync(join(tmpdir(), "gvfx-registry-"));
@@ -109,3 +111,13 @@ test("an image push is retried when its connection to the registry is reset", as
   expect(requested("push 127.0.0.1:")).toHaveLength(IMAGE_ROLES.length - APP_IMAGE_ROLES.length + 1);
   expect(requested("push 127.0.0.1:").join()).not.toContain("tv-goldviewfx");
 }, 20_000);
+
+test("a service's image is copied from the local daemon, and its job runs the copy", async () => {
+  const env = { ...environment, services: withServices({ redis: { image: "redis:8" } }).services };
+  const own = new LabRegistry(env, lab, lab.sources, new DockerClient([program]));
+  await own.distribute(() => undefined);
+  const copy = `${env.images.registry.host}/svc-redis@${digest(1)}`;
+  expect(requested("tag redis:8 127.0.0.1:")).toHaveLength(1);
+  expect(requested(`docker pull --quiet ${copy}`)).toHaveLength(2);
+  expect(serviceJobs(env, own.lock())[0].group.tasks[0].image).toBe(copy);
+});

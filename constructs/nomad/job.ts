@@ -2,6 +2,7 @@
 import { Job, type JobConfig } from "@cdktf/provider-nomad/lib/job";
 import { TerraformLocal, type ITerraformDependable, type TerraformResourceLifecycle } from "cdktf";
 import { Construct } from "constructs";
+import { DECLARED_SERVICE_PREFIX } from "../../contracts/declared-services";
 import { escapeJsonDocument } from "../../contracts/escaping";
 import { UNPINNED_DIGEST } from "../../contracts/images";
 import { Duration } from "../../contracts/units";
@@ -124,7 +125,7 @@ function unpinnedImagePrecondition(
         `${job} cannot be deployed: ${unpinned.join(", ")} ${unpinned.length === 1 ? "has" : "have"} no digest in images.lock.json. ` +
         `A tag can be moved to another image, so only digests are deployed. ` +
         `Pin what your registry has: gvfx images push --source CHECKOUT for images that you built, ` +
-        `gvfx images resolve ROLE=TAG for existing images; review images.lock.json, and deploy again.`,
+        `gvfx images resolve ${job.startsWith(DECLARED_SERVICE_PREFIX) ? job.slice(DECLARED_SERVICE_PREFIX.length) : "ROLE=TAG"} for existing images; review images.lock.json, and deploy again.`,
     },
   ];
 }

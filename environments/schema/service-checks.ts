@@ -16,8 +16,6 @@ type Problem = readonly [field: string, message: string | false | undefined];
 
 /** A DNS label has at most 63 characters, and the Consul name has a prefix. */
 const MAX_NAME_LENGTH = 63 - DECLARED_SERVICE_PREFIX.length;
-/** The service's task has its name. Nomad reserves the first, and the second prepares the volume. */
-const RESERVED_NAMES: readonly string[] = ["alloc", "volume"];
 /** The memory that the container runtime needs to start a process. */
 const MIN_CONTAINER_MEMORY_MIB = 16;
 /** The folders that Nomad mounts into every container. */
@@ -45,7 +43,7 @@ function checkName(name: string): Problem[] {
       name.length > MAX_NAME_LENGTH &&
         `is too long for a DNS name that starts with ${DECLARED_SERVICE_PREFIX}. Fix: use at most ${MAX_NAME_LENGTH} characters`,
     ],
-    ["", RESERVED_NAMES.includes(name) && "is a reserved task name. Fix: use another name"],
+    ["", name === "alloc" && "is a task name that Nomad reserves. Fix: use another name"],
   ];
 }
 

@@ -1,5 +1,5 @@
 /** `gvfx images` over doubles of the engine and of a registry. */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ImageLock } from "../../../contracts/images";
@@ -8,11 +8,13 @@ import { INPUTS_LABEL } from "../../../images/inputs.cjs";
 import { imagesCommand, type ImagesCommandDependencies } from "../../../scripts/deploy/images/command";
 import { parseImageLocation } from "../../../scripts/deploy/images/reference";
 import { deriveImageTagFromCommit } from "../../../scripts/deploy/images/revision";
+import { pinMissingImages } from "../../../scripts/deploy/first-deploy/pin-images";
 import { parseCommitFromImageSource } from "../../../scripts/systems/app/release-history";
 import { parsed } from "../../command/support/parsed";
 import { problem } from "../../command/support/problem";
 import { expectTranscript, type Said } from "../../command/support/transcript";
-import { environment } from "../../jobs/support/example-environment";
+import { environment, pinned } from "../../jobs/support/example-environment";
+import { SERVICES, withServices } from "../../jobs/support/service-examples";
 
 const COMMIT = "1a2b3c4d5e6f7a8b9c0d1a2b3c4d5e6f7a8b9c0d";
 const digestOf = (n: number) => `sha256:${String(n).repeat(64)}`;
@@ -333,3 +335,62 @@ test.each([
 ])("the image %s resolves to the registry %s", (image, host, repository) =>
   expect(parseImageLocation(image)).toEqual({ host, repository }),
 );
+
+describe("the image of a service", () => {
+  const withRedis = (image: string): Environment =>
+    withServices({ redis: { image }, postgres: { image: "postgres:16" }, bot: SERVICES.bot });
+  const env = withRedis("redis:8");
+  beforeEach(() => {
+    for (const [n, name] of ["redis:8", "redis:7", "postgres:16"].entries())
+      fixture.remote.set(`docker.io/library/${name}`, digestOf(n + 1));
+  });
+
+  test.each([[[]], [["redis"]], [["svc-redis"]], [["redis=8"]]])("is pinned by resolve %j", async (args) => {
+    expect((await images(["resolve", ...args], { env })).status ?? 0).toBe(0);
+    expect(lock()["svc-redis"]).toEqual({ digest: digestOf(1), source: "redis:8" });
+  });
+
+  test("keeps its pin when its tag moves, until it is named", async () => {
+    await images(["resolve"], { env });
+    fixture.remote.set("docker.io/library/redis:8", digestOf(9));
+    await images(["resolve"], { env });
+    expect(lock()["svc-redis"]?.digest).toBe(digestOf(1));
+    await images(["resolve", "redis"], { env });
+    expect(lock()["svc-redis"]?.digest).toBe(digestOf(9));
+  });
+
+  test("does not replace the platform's image of the same name", async () => {
+    await images(["resolve", "postgres"], { env });
+    expect([lock().postgres.digest, lock()["svc-postgres"]?.digest]).toEqual([null, digestOf(3)]);
+  });
+
+  test.each([
+    ["redis=7", "services.redis.image has the tag 8"],
+    ["bot", "runs the app's backend image"],
+  ])("resolve %s is refused", async (argument, reason) => {
+    expect(await images(["resolve", argument], { env })).toMatchObject({
+      status: 1,
+      errorOutput: expect.stringContaining(reason),
+    });
+  });
+
+  test("is pinned again by a deploy after its block names another tag", async () => {
+    writeFileSync(lockFile, JSON.stringify(pinned));
+    await images(["resolve"], { env });
+    const changed = { ...withRedis("redis:7"), images: { ...env.images, lockFile } };
+    expect(await pinMissingImages(changed, (host) => fixture.registry(changed, host))).toEqual([
+      `redis:7 is ${digestOf(2)}`,
+    ]);
+    expect(lock()["svc-redis"]).toEqual({ digest: digestOf(2), source: "redis:7" });
+  });
+
+  test("can be mirrored into the repository that its block names", async () => {
+    const own = withRedis("registry.example.com/redis:8");
+    await images(["mirror", "--role", "redis", "--from", `redis@${digestOf(1)}`], { env: own });
+    await images(["resolve"], { env: own });
+    expect(lock()["svc-redis"]).toEqual({
+      digest: digestOf(7),
+      source: `registry.example.com/redis:8 copy of redis@${digestOf(1)}`,
+    });
+  });
+});

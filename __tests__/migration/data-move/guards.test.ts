@@ -55,6 +55,11 @@ test.each(BEFORE)("the move stops before it changes anything: %s", async (scene,
   ).toEqual([]);
 });
 
+test("a running service with the app's databases blocks the move", async () => {
+  const found = await problems((clients) => Object.assign(clients.state.owners, { writers: ["gvfx-svc-bot"] }));
+  expect(found).toEqual([expect.stringContaining("gvfx-svc-bot")]);
+});
+
 test("all blockers are reported at once, even when an earlier check cannot run", () =>
   stops("several at once", (clients) => {
     clients.state.running.api = false;

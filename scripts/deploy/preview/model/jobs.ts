@@ -126,6 +126,7 @@ function probeText({ type, path }: Probe): string {
 function describeUpdateStrategy(group: GroupSpec): string {
   switch (group.kind) {
     case "replicated":
+      if (group.canary.count === 0) return "one at a time";
       return `${group.canary.count} canary, ${group.canary.autoPromote ? "automatic" : "manual promotion"}`;
     case "singleton":
       return "stop, then start";
