@@ -55,6 +55,7 @@ const SCHEDULED_PROGRAMS = [
   "data/backup/s3.",
   "data/convex/",
   "data/rehearsal/",
+  "data/volumes/backup.",
   "deploy/images/reproducible.",
   "deploy/preview/",
   "drill/neighbour.",

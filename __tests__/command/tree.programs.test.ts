@@ -67,6 +67,8 @@ const NOT_REACHED = [
   // See archive.test.ts and restore.programs.test.ts.
   /^data move/,
   /^data restore --in-place/,
+  // See data/volumes/backup.programs.test.ts.
+  /^data restore --volume/,
 ];
 
 test(

@@ -20,6 +20,7 @@ import { parseTargetNodeAndTime } from "./actions/time-options";
 import { createRestoreClients, type RestoreClients } from "./restore-access";
 import { runRestoreCommand, type RestoreOptions } from "./actions/restore-action";
 import type { RestoreCommandContext } from "./context";
+import { restoreServiceVolume } from "./volumes/restore-volume";
 
 interface RestoreDependencies extends CommandIo {
   /** Creates the clients for nodes, secrets and Nomad. @default createRestoreClients */
@@ -32,6 +33,7 @@ const BACKUP_FLAGS = "--node --to --from --take-over --plan --json";
 const RECOVERY_POINT_FLAGS = "--at --snapshot --time --accept-damage";
 const RESTORE_MODES = {
   "--undo [--confirm --take-over --yes --plan]": "writes",
+  "--volume [--at --snapshot --from --confirm --take-over --plan]": "writes",
   "--start [--confirm --yes --plan]": "writes",
   "--discard-old [--beside --node --to --confirm --take-over --plan]": "writes",
   [`--in-place [${RECOVERY_POINT_FLAGS} --confirm --yes ${BACKUP_FLAGS}]`]: "writes",
@@ -62,9 +64,9 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
 
   return [
     declareModes(new Command("backups"), "reads")
-      .description("show the recoverable ranges, the current lag, and the base backups")
+      .description("show the recoverable ranges, the current lag, the base backups, and the services' volumes")
       .option("--from <place>", "local (the node with the newest backups), a node name, or s3", "local")
-      .option("--all", "list every base backup, not only the newest", false)
+      .option("--all", "list every base backup and snapshot of a volume, not only the newest", false)
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", `${CREDENTIALS_HELP}\nExit status: 0 a recovery point exists, 1 none exists, 2 error.`)
       .action(act(printBackupList)),
@@ -95,6 +97,10 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
         "--in-place",
         "also stop the app and the data plane, replace the live data (keeping it for --undo), and start the data plane; the app stays stopped until --start",
       )
+      .option(
+        "--volume <service>",
+        "replace a service's volume with a snapshot, keeping the replaced data; no other data changes",
+      )
       .option("--rehearse", "restore, measure RPO and RTO, and remove the result")
       .addOption(
         new Option(
@@ -102,7 +108,7 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
           `restore despite these kinds of damage, and list the damage found: ${RESTORED_DATA_DEFECT_KINDS.join(",")}`,
         ).argParser((value: string, earlier: readonly string[] = []) => [...earlier, value]),
       )
-      .option("--confirm <environment>", "environment name; required by --in-place, --undo and --discard-old")
+      .option("--confirm <environment>", "environment name; required by --in-place, --volume, --undo and --discard-old")
       .addOption(new DryRunOption("--plan", "show the plan and change nothing"))
       .option(
         "--undo",
@@ -132,6 +138,7 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
         act((given, flags: RestoreFlags) => {
           const options = parseRestoreFlags(flags, given.env);
           const context = { ...given, yes: options.yes || options.confirm === given.env.name };
+          if (options.volume !== undefined) return restoreServiceVolume(context, options.volume, options);
           if (options.undo) return undoInPlaceRestore(context, options);
           if (options.start) return startJobsAfterRestore(context, options);
           if (options.discardOld) return discardRestoreFolders(context, options);
@@ -173,7 +180,7 @@ function parseRestoreFlags({ to, time, node, ...flags }: RestoreFlags, { nodes }
 }
 
 const RESTORE_HELP = `
-Works over SSH on the nodes, and needs neither Nomad nor Consul except with --in-place, --undo or --start. See docs/guides/restore.md.`;
+Works over SSH on the nodes, and needs neither Nomad nor Consul except with --in-place, --volume, --undo or --start. See docs/guides/restore.md.`;
 
 const CREDENTIALS_HELP = `
 Reads the backup key from the secret store with NOMAD_TOKEN (the operator's) or, with Vault, VAULT_TOKEN and

@@ -96,13 +96,16 @@ export class ResticTask {
   /**
    * Runs the `restic` task to completion. A second call without `nextRun()` simulates a restart within the same run.
    */
-  start(env: Readonly<Record<string, string>> = {}, { databaseAnswers = true, nomadRevision = "" } = {}) {
+  start(
+    env: Readonly<Record<string, string>> = {},
+    { databaseAnswers = true, nomadRevision = "", script = RESTIC_SCRIPT } = {},
+  ) {
     this.folder.write("steps/cluster", nomadRevision);
     if (databaseAnswers && !existsSync(join(this.folder.steps, "dumped"))) {
       writeDumpResult(this.folder, new Date().toISOString().replace(/\.\d+/, ""));
       this.folder.write("steps/collected", "");
     }
-    return this.folder.runScript("sh", RESTIC_SCRIPT, {
+    return this.folder.runScript("sh", script, {
       PATH: `${join(this.folder.root, "doubles")}:${process.env.PATH}`,
       NOMAD_ALLOC_ID: `run-${this.runs}`,
       BACKUP_MOUNT: this.volume,

@@ -29,6 +29,7 @@ import {
   buildUndoPrecheckScript,
   buildUndoSwapScript,
 } from "../swap/swap";
+import { listStatefulServices } from "../../../../contracts/service-volumes";
 import { DATA_PLANE_JOBS, JOBS } from "../../../../contracts/services";
 
 interface FollowUpFlags {
@@ -235,7 +236,11 @@ export async function startJobsAfterRestore(
         `Fix: ${gvfx} deploy data-plane --alone, then repeat this command`,
     );
   const stopped = facts.filter(({ state }) => state === "stopped").map(({ id }) => id);
-  const appJobs = stopped.filter((id) => !DATA_PLANE_JOBS.includes(id));
+  // A service that is still pinned to the former data node starts with the deploy that moves it.
+  const unmoved = listStatefulServices(env)
+    .map(({ job }): string => job)
+    .filter((job) => facts.some(({ id, node }) => id === job && node && node !== env.dataPlane.node));
+  const appJobs = stopped.filter((id) => !DATA_PLANE_JOBS.includes(id) && !unmoved.includes(id));
   const ids = [...DATA_PLANE_JOBS, ...appJobs];
   // Halt trading unless the API is running and no job is stopped. Trading is therefore also halted if the API job is
   // not registered, as after the loss of the whole cluster, because the next deploy would start the API.
@@ -279,6 +284,8 @@ export async function startJobsAfterRestore(
   write(`"${env.name}" runs: ${ids.join(", ")} are healthy.`);
   const absent = facts.filter(({ state }) => state === "absent").map(({ id }) => id);
   if (absent.length > 0) write(`Not registered in Nomad: ${absent.join(", ")}. Fix: ${gvfx} deploy app`);
+  if (unmoved.length > 0)
+    write(`Still on the former data node: ${unmoved.join(", ")}. Fix: ${gvfx} deploy app --alone`);
   if (halts) write(formatTradingHaltedNotice(gvfx).join("\n"));
   return 0;
 }

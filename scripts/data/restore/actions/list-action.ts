@@ -7,6 +7,7 @@ import { formatRange, recoverableRanges } from "../select/ranges";
 import { FUTURE_RECOVERY_POINT_WARNING } from "./report";
 import { formatRestorePoints } from "./format-restore";
 import { recoveryTargetTime } from "../types";
+import { formatVolumeBackups, listVolumeBackups } from "../volumes/snapshots";
 
 /** Number of backups listed without `--all`, chosen to fit one terminal screen. */
 const MAX_LISTED_BACKUPS = 12;
@@ -24,6 +25,7 @@ export async function printBackupList(
   listing.done(`${pluralize(bases.length, "base backup")} ${source.kind === "s3" ? "in S3" : `on ${source.node}`}`);
   const points = shown.map(({ id, time }) => ({ id, time, manifest: manifests.get(id) ?? null }));
   const ranges = recoverableRanges(backups);
+  const volumes = listVolumeBackups(env, backups.volumes);
   const newest = findNewestRestorePoint(backups);
   // If there is no WAL stream to replay, report the base backup's start time as the recovery point. The restic
   // snapshot's time would overstate it, because the snapshot is stored after the data was copied.
@@ -35,7 +37,16 @@ export async function printBackupList(
   if (json)
     write(
       JSON.stringify(
-        { environment: env.name, source, total: bases.length, recoveryPoint, lagSeconds, ranges, points },
+        {
+          environment: env.name,
+          source,
+          total: bases.length,
+          recoveryPoint,
+          lagSeconds,
+          ranges,
+          points,
+          ...(volumes.length > 0 && { volumes }),
+        },
         null,
         2,
       ),
@@ -54,6 +65,7 @@ export async function printBackupList(
       [
         ...(newest ? [...summary, ""] : []),
         formatRestorePoints(listed, bases.length, now(), `${gvfx} data backups`, env.nomad.namespace),
+        ...(volumes.length > 0 ? ["", ...formatVolumeBackups(volumes, backups.at, all)] : []),
       ].join("\n"),
     );
   }

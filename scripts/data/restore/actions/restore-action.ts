@@ -3,6 +3,7 @@ import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { toConvexDatabaseName } from "../../../../constructs/jobs/postgres";
 import { ProblemError } from "../../../../contracts/problem";
+import { listBackedUpServices } from "../../../../contracts/service-volumes";
 import type { Environment } from "../../../../environments/schema";
 import { findMissingConfirmation } from "../../../command/confirm";
 import { UserError } from "../../../command/errors";
@@ -45,6 +46,7 @@ export interface RestoreOptions extends TargetNodeAndTime {
   readonly from: string;
   readonly beside?: boolean;
   readonly inPlace?: boolean;
+  readonly volume?: string;
   readonly rehearse?: boolean;
   readonly acceptDamage?: readonly string[];
   readonly confirm?: string;
@@ -117,7 +119,13 @@ export async function runRestoreCommand(context: RestoreCommandContext, options:
     gvfx,
     downtime: (stopped) => maxRestoreDowntime(env, stopped),
   });
-  const report = buildRestoreReport(env, plan, execution, startedAt, now(), prepared);
+  const volumes = listBackedUpServices(env).map(
+    ({ name }) =>
+      `the volume of ${name} is not part of this restore. If the data node or its disk has changed: ${gvfx} data restore --volume ${name} --confirm ${env.name}`,
+  );
+  const isSwapped = plan.request.mode === "in-place" && execution.outcome === "done";
+  const result = isSwapped ? { ...execution, next: [...volumes, ...execution.next] } : execution;
+  const report = buildRestoreReport(env, plan, result, startedAt, now(), prepared);
   const files = writeReport(context.reports, report, startedAt);
   write(json ? JSON.stringify(report, null, 2) : formatReport(report, files));
   if (execution.outcome === "interrupted") return EXIT_CODE.interrupted;

@@ -9,6 +9,7 @@ import {
   RESTIC_STREAM_TAG_PREFIXES,
 } from "../../../../contracts/backup-stream";
 import { ProblemError } from "../../../../contracts/problem";
+import { VOLUME_SNAPSHOT_TAG } from "../../../../contracts/service-volumes";
 import { JOBS } from "../../../../contracts/services";
 import { quoteShellWord, sh } from "../../../../contracts/shell";
 import { hostVolume } from "../../../../contracts/volumes";
@@ -22,6 +23,7 @@ import {
   type ResticRepository,
 } from "../node/repository";
 import { wrapRemoteShellScript } from "../node/shell";
+import { parseVolumeSnapshot, type VolumeSnapshot } from "../volumes/snapshots";
 import { isDryRun } from "../../../command/write-guard";
 
 /**
@@ -63,7 +65,7 @@ export function buildListBackupsScript(repository: ResticRepository, volumesRoot
 echo connected
 ${repository.place.kind === "local" ? local : ""}
 echo "now $(date +%s.%N)"
-if ! snapshots=$(${resticDockerCommand(repository, "restic")} --no-cache --no-lock snapshots --json --tag ${SNAPSHOT_TAG} --tag ${STREAM_SNAPSHOT_TAG} 2>"$secrets/errors"); then
+if ! snapshots=$(${resticDockerCommand(repository, "restic")} --no-cache --no-lock snapshots --json --tag ${SNAPSHOT_TAG} --tag ${STREAM_SNAPSHOT_TAG} --tag ${VOLUME_SNAPSHOT_TAG} 2>"$secrets/errors"); then
   problem=$(cat "$secrets/errors")
   ${FAIL_WITH_RESTIC_ERROR_SCRIPT}
 fi
@@ -109,6 +111,8 @@ export interface BackupListing extends BackupCatalog {
   readonly at: Date;
   /** Manifests that the node has cached, by snapshot id. */
   readonly cached: ReadonlyMap<string, BackupManifest | null>;
+  /** Snapshots of the services' volumes, newest first. */
+  readonly volumes: readonly VolumeSnapshot[];
 }
 
 const snapshotsSchema = z
@@ -118,6 +122,7 @@ const snapshotsSchema = z
       time: z.string(),
       hostname: z.string(),
       tags: z.array(z.string()).nullish(),
+      paths: z.array(z.string()).default([]),
       original: z.string().optional(),
       /** restic reports a snapshot's summary only since version 0.17. */
       summary: z.object({ total_bytes_processed: z.number().optional() }).nullish(),
@@ -134,12 +139,16 @@ export function parseBackupListing(lines: readonly string[], node: string, names
   const values = (word: string): string[] =>
     lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1));
   const bases: BaseBackup[] = [];
+  const volumes: VolumeSnapshot[] = [];
   const streams = values("live").flatMap((line) => parseLiveStream(line, node));
   const snapshots = parseSnapshots(values("snapshots")[0] ?? "").sort(
     (a, b) => Date.parse(b.time) - Date.parse(a.time),
   );
-  for (const { id, time, hostname, tags, original, summary } of snapshots) {
+  for (const { id, time, hostname, tags, paths, original, summary } of snapshots) {
     if (hostname !== namespace || !tags) continue;
+    volumes.push(
+      ...parseVolumeSnapshot({ id, time: new Date(time), bytes: summary?.total_bytes_processed }, tags, paths),
+    );
     const tag = (prefix: string): string => tags.find((each) => each.startsWith(prefix))?.slice(prefix.length) ?? "";
     const { stream, run, base, from, until } = RESTIC_STREAM_TAG_PREFIXES;
     const step = parseClockStep(tag(RESTIC_STREAM_TAG_PREFIXES.step));
@@ -165,6 +174,7 @@ export function parseBackupListing(lines: readonly string[], node: string, names
   return {
     bases,
     streams,
+    volumes,
     at: new Date(Number.parseFloat(values("now")[0]) * 1_000),
     cached: parseManifests(lines),
   };

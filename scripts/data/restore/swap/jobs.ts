@@ -84,7 +84,8 @@ async function runTiers(tiers: readonly string[][], change: (id: string) => Prom
 
 /** The Nomad job operations that a restore needs. */
 export interface RestoreJobClient {
-  facts(): Promise<readonly JobFacts[]>;
+  /** @param ids the jobs to describe; by default, those that hold or write the app's data */
+  facts(ids?: readonly string[]): Promise<readonly JobFacts[]>;
   /**
    * Stops a job and waits until all its allocations have ended.
    * @param lostNode the former data node, if it is down. Its allocations are not waited for, and the API is not
@@ -138,9 +139,9 @@ export class NomadRestoreJobClient implements RestoreJobClient {
     this.namespace = endpoint.namespace;
   }
 
-  facts(): Promise<readonly JobFacts[]> {
+  facts(ids: readonly string[] = [...DATA_PLANE_JOBS, ...this.writers]): Promise<readonly JobFacts[]> {
     return Promise.all(
-      [...DATA_PLANE_JOBS, ...this.writers].map(async (id): Promise<JobFacts> => {
+      ids.map(async (id): Promise<JobFacts> => {
         const job = await this.operator.job(id);
         const image = job && id === JOBS.postgres ? postgresImage(job) : undefined;
         // Stopping a periodic job does not stop its child jobs, so it counts as running while one is active.

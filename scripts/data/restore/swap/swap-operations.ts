@@ -1,5 +1,7 @@
 /** Stops the jobs, swaps the verified volumes in, and starts the jobs again. */
 import { JOBS } from "../../../../contracts/services";
+import { listServiceVolumeFolders } from "../../../../contracts/volumes";
+import { buildMarkNotRestoredScript } from "../volumes/scripts";
 import { startJobsInDependencyOrder, stopJobsInDependencyOrder, jobStopTimeout, type RestoreJobClient } from "./jobs";
 import type { RestoreOperations } from "../operations";
 import { wrapRemoteShellScript } from "../node/shell";
@@ -26,6 +28,15 @@ export function createVolumeSwapOperations(
    */
   const requireLock = (): Promise<unknown> => runUninterruptible(wrapRemoteShellScript(":"));
 
+  /** A node that was the data node before still has the services' volumes of that time. */
+  async function markServiceVolumesIfDataMoves(): Promise<void> {
+    const volumes = listServiceVolumeFolders(env, volumesRoot);
+    if (volumes.length === 0) return;
+    const [postgres] = await requireJobs(jobs).facts([JOBS.postgres]);
+    if (postgres.node && postgres.node !== dependencies.plan.request.target)
+      await runUninterruptible(buildMarkNotRestoredScript(volumes));
+  }
+
   return {
     async stopBackups() {
       await requireLock();
@@ -40,6 +51,7 @@ export function createVolumeSwapOperations(
         .filter((line) => line.startsWith("user "))
         .map((line) => line.slice("user ".length)),
     async swap() {
+      await markServiceVolumesIfDataMoves();
       await runUninterruptible(buildSwapVolumesScript(volumesRoot, folder, formatFileTimestamp(now())));
     },
     async startJobs(ids) {
