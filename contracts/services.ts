@@ -270,15 +270,17 @@ const VOLUME_BACKUP_RECORD: JobRecord = {
 
 /** Returns a JobRecord for each block of the environment's `services`, and for the job that backs up their volumes. */
 export function listServiceJobs(environment: WithServices): JobRecord[] {
-  const records = listDeclaredServices(environment).map(({ job, hostPort, replicas, appImage }): JobRecord => ({
-    job,
-    registers: hostPort === undefined ? [] : [job],
-    runs: replicas > 1 ? "replicated" : "single",
-    appImage,
-    reads: appImage === "backend" ? ["data/postgres-app"] : [],
-    writes: appImage === "backend" ? "app-data" : "nothing",
-    onFailure: "recovery",
-  }));
+  const records = listDeclaredServices(environment).map(
+    ({ job, hostPort, replicas, appImage, secrets }): JobRecord => ({
+      job,
+      registers: hostPort === undefined ? [] : [job],
+      runs: replicas > 1 ? "replicated" : "single",
+      appImage,
+      reads: appImage === "backend" ? ["data/postgres-app"] : [],
+      writes: appImage === "backend" || secrets.includes("TIMESCALE_URL") ? "app-data" : "nothing",
+      onFailure: "recovery",
+    }),
+  );
   return listBackedUpServices(environment).length > 0 ? [...records, VOLUME_BACKUP_RECORD] : records;
 }
 

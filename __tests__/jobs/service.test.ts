@@ -8,7 +8,7 @@ import type { ApiGroup } from "../../constructs/nomad/api";
 import { renderJob } from "../../constructs/nomad/render";
 import { parseImageLock, UNPINNED_DIGEST, type ImageLock } from "../../contracts/images";
 import { buildSecretCatalog, listJobSecrets } from "../../contracts/secrets";
-import { EGRESS_NETWORK } from "../../contracts/services";
+import { EGRESS_NETWORK, listAppDataWriterJobs } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import { planAppMemoryLimits } from "../../scripts/systems/app/memory-limits";
 import { synthesize } from "../../synth";
@@ -129,6 +129,12 @@ test.each([
       expect.arrayContaining(["server-1", "server-2"]),
     );
   rmSync(folder, { recursive: true });
+});
+
+test("a restore stops the services that have the app's database", () => {
+  const etl = { image: "example/etl:1", secrets: ["DATABASE_URL:TIMESCALE_URL"] };
+  const stopped = listAppDataWriterJobs(withServices({ ...SERVICES, etl }));
+  expect(stopped.filter((job) => job.startsWith("gvfx-svc-"))).toEqual(["gvfx-svc-bot", "gvfx-svc-etl"]);
 });
 
 test("a service's memory counts on each node that may run it", () => {

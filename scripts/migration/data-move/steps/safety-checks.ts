@@ -112,7 +112,7 @@ export function findNomadWritingToConvexProblems(
       : []),
     ...(owners.writers ?? []).map(
       (job) =>
-        `${job} runs the backend image, and may write to the data being moved. Fix: remove its block from services and deploy app, until the move is done; its volume is kept`,
+        `${job} has the app's database, and may write to the data being moved. Fix: remove its block from services and deploy app, until the move is done; its volume is kept`,
     ),
   ];
 }
