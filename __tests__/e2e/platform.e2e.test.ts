@@ -13,7 +13,7 @@ import { listSshEndpoints, writeSshLoginFiles } from "../../scripts/systems/lab/
 import { LabSecrets } from "../../scripts/lab/secrets";
 import type { LeaseStatus } from "../../scripts/worker/assess";
 import type { HandoverResult } from "../../scripts/worker/handover";
-import { LAB_STACKS, LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
+import { listLabStacks, LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/support/terraform";
@@ -356,11 +356,11 @@ describeUnless(labMissing(), "the lab", () => {
     async () => {
       await synthesizeLab();
       const before = await allocations();
-      for (const stack of LAB_STACKS) expect([stack, await terraform.hasChanges(stack)]).toEqual([stack, false]);
+      for (const stack of listLabStacks()) expect([stack, await terraform.hasChanges(stack)]).toEqual([stack, false]);
       const began = Date.now();
       await gvfxLab("up");
       process.stderr.write(`second up: ${((Date.now() - began) / 1000).toFixed(1)} s\n`);
-      for (const stack of LAB_STACKS) expect([stack, await terraform.hasChanges(stack)]).toEqual([stack, false]);
+      for (const stack of listLabStacks()) expect([stack, await terraform.hasChanges(stack)]).toEqual([stack, false]);
       const ids = (all: Allocation[]) =>
         all
           .filter((a) => LONG_RUNNING.includes(a.JobID as JobName) && a.ClientStatus === "running")
@@ -427,7 +427,7 @@ describeUnless(labMissing(), "the lab", () => {
     const files = [
       ...readdirSync(".gvfx/state/lab").map((file) => `.gvfx/state/lab/${file}`),
       ...readdirSync(".gvfx/lab/logs").map((file) => `.gvfx/lab/logs/${file}`),
-      ...LAB_STACKS.map((stack) => `${LAB_SYNTH_OUTPUT_FOLDER}/stacks/${stack}/cdk.tf.json`),
+      ...listLabStacks().map((stack) => `${LAB_SYNTH_OUTPUT_FOLDER}/stacks/${stack}/cdk.tf.json`),
     ];
     // Verifies the search on a text that does contain a secret.
     expect(values.filter((value) => `x${values[0]}x`.includes(value))).toHaveLength(1);
@@ -441,7 +441,7 @@ describeUnless(labMissing(), "the lab", () => {
   test("the deploy's logs and output contain no Consul, Vault or Nomad token", async () => {
     const { consul, vault, nomad } = access();
     const secrets = [consul.token, vault!.token, nomad.token];
-    for (const stack of LAB_STACKS) {
+    for (const stack of listLabStacks()) {
       const logs = readdirSync(".gvfx/lab/logs").filter((file) => file.startsWith(`${stack}-`));
       expect(logs).toContainEqual(expect.stringContaining(`${stack}-apply-`));
       const text = logs.map((file) => readFileSync(`.gvfx/lab/logs/${file}`, "utf8")).join("\n");

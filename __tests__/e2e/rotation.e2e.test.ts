@@ -9,7 +9,7 @@ import type { Environment } from "../../environments/schema";
 import { request, Unreachable } from "../../scripts/systems/http";
 import { readStackOutputs } from "../../scripts/systems/terraform/state-outputs";
 import { run } from "../../scripts/systems/run";
-import { LAB_STACKS, LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
+import { listLabStacks, LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { applyFolder } from "../systems/terraform/support/apply-folder";
 import { ROTATABLE_SECRETS } from "../../scripts/keys/secrets/rotate";
@@ -120,7 +120,7 @@ describeUnderLoad("rotation, under load", () => {
     await eventually(90, async () => expect((await gvfxLease<{ healthy: boolean }>("status")).healthy).toBe(true));
     // Earlier tests may have deployed only some stacks. A rotation refuses to deploy such pending changes.
     await synthesizeLab();
-    for (const stack of LAB_STACKS) await applyFolder(terraform, stack);
+    for (const stack of listLabStacks()) await applyFolder(terraform, stack);
     // Lets the machine settle after the earlier work.
     await new Promise((done) => setTimeout(done, 5_000));
   }, 240_000);
@@ -255,6 +255,6 @@ describeUnderLoad("rotation, under load", () => {
 
   test("after all rotations a deploy would change nothing", async () => {
     await synthesizeLab();
-    for (const stack of LAB_STACKS) expect([stack, await terraform.hasChanges(stack)]).toEqual([stack, false]);
+    for (const stack of listLabStacks()) expect([stack, await terraform.hasChanges(stack)]).toEqual([stack, false]);
   }, 180_000);
 });

@@ -11,6 +11,7 @@ import { readCaFile } from "../../synth";
 import { parsed } from "../command/support/parsed";
 import { problem } from "../command/support/problem";
 import { expectTranscript } from "../command/support/transcript";
+import { synthesizeWithManifest } from "../deploy/support/manifest";
 import { environment } from "../jobs/support/example-environment";
 import { synthesizeStacks } from "./support/synthesized";
 
@@ -43,7 +44,15 @@ test("without a CA file, stacks read Nomad's CA from the foundation stack's stat
 });
 
 test("with a CA file, HCP Terraform shares foundation's state with no other workspace", () => {
-  const readers = (env: Environment) => desiredWorkspaces(env, { workspacePrefix: "gvfx" })[0].readers;
+  const backend = {
+    kind: "hcp",
+    hostname: "hcp.invalid",
+    organization: "o",
+    project: "p",
+    workspacePrefix: "gvfx",
+  } as const;
+  const readers = (env: Environment) =>
+    desiredWorkspaces({ ...env, backend }, backend, synthesizeWithManifest({ ...env, backend }))[0].readers;
   expect(readers(withFile("none.pem"))).toEqual(["gvfx-data-plane", "gvfx-app", "gvfx-cutover"]);
   expect(readers(withFile("one.pem", PEM))).toEqual([]);
 });

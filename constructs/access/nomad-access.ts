@@ -4,12 +4,13 @@ import { AclRole } from "@cdktf/provider-nomad/lib/acl-role";
 import { AclToken } from "@cdktf/provider-nomad/lib/acl-token";
 import { Namespace } from "@cdktf/provider-nomad/lib/namespace";
 import { SchedulerConfig } from "@cdktf/provider-nomad/lib/scheduler-config";
-import type { ITerraformDependable } from "cdktf";
+import { Aspects, TerraformStack, type ITerraformDependable } from "cdktf";
 import { Construct } from "constructs";
 import { NOMAD_ACL_ROLE_KINDS, formatNomadAclRoleName, type NomadAclRoleKind } from "../../contracts/identity";
 import type { Secret } from "../../contracts/secrets";
 import { JOB_NAME_BY_APP_SERVICE, JOBS } from "../../contracts/services";
 import { TUNABLE_SERVICES } from "../../contracts/variables";
+import { grantDeclaredVariables, listDeclaredVariables, type DeclaredVariable } from "./declared-variables";
 import {
   backupJobRules,
   backupRehearsalJobRules,
@@ -65,6 +66,7 @@ export class NomadAccess extends Construct {
    * One client token per role. The ACL tokens' secrets are stored in this stack's Terraform state (see docs/decisions).
    */
   readonly tokens: Readonly<Record<NomadAclRoleKind, AclToken>>;
+  private declaredVariables: readonly DeclaredVariable[] | undefined;
 
   constructor(scope: Construct, id: string, props: NomadAccessProps) {
     super(scope, id);
@@ -148,13 +150,20 @@ export class NomadAccess extends Construct {
     const { namespace, dependsOn } = props;
     const { rules, description } = ROLES[role];
     const name = formatNomadAclRoleName(namespace, role);
+    const secrets = props.secretVariables ? secretVariables(undefined, props.secrets) : [];
+    const own = rules(namespace, secrets, props.hostVolumes);
     const policy = new AclPolicy(this, `policy-${role}`, {
       name,
       description,
-      rulesHcl: nomadPolicyText(
-        rules(namespace, props.secretVariables ? secretVariables(undefined, props.secrets) : [], props.hostVolumes),
-      ),
+      rulesHcl: nomadPolicyText(own),
       dependsOn,
+    });
+    // An Aspect runs at synth, when main.ts has declared its resources.
+    Aspects.of(policy).add({
+      visit: (): void => {
+        this.declaredVariables ??= listDeclaredVariables(TerraformStack.of(this));
+        policy.rulesHcl = nomadPolicyText(grantDeclaredVariables(own, role, this.declaredVariables));
+      },
     });
     const aclRole = new AclRole(this, `role-${role}`, { name, description, policy: [{ name: policy.name }] });
     // The token has no TTL: Nomad's servers reject a TTL above 24 h, and an expired token would break an unattended

@@ -4,7 +4,6 @@
  */
 import { existsSync } from "node:fs";
 import { Command } from "commander";
-import { STACK_IDS } from "../../contracts/stacks";
 import { ProblemError } from "../../contracts/problem";
 import { findOpenPlaintextRpcChoice } from "../../environments/safeguards";
 import type { Environment } from "../../environments/schema";
@@ -45,7 +44,8 @@ import { createOperatorRegistryClient } from "./images/command";
 import { checkPostgresImageCompatibility } from "./postgres-image";
 import { describeMissingSecrets } from "./secrets";
 import { deployStacks, type DeployStacksOptions } from "./stacks";
-import { parseStackNames } from "./stack-names";
+import { describeRemovedStacks } from "./removed-stacks";
+import { parseStackNames, STACK_ARGUMENT_HELP } from "./stack-names";
 import { checkConsulServersAcceptAgents, requireUsableVersions } from "./versions";
 
 export interface DeployCommandDependencies
@@ -81,7 +81,7 @@ Ctrl-C or a closed terminal stops Terraform gracefully. A running provisioner is
 Exit status: 0 all stacks are up to date, 1 a stack was not deployed, 130 interrupted.`;
 
 export function deployCommand(environment: () => Environment, io: DeployCommandDependencies): Command {
-  const { terraform = (env) => new Terraform(env) } = io;
+  const { terraform = (env) => new Terraform(env), synthesize = synthesizeCached } = io;
   const ask = findPrompt(io);
   return declareModes(declareExitCodes(new Command("deploy"), { onError: EXIT_CODE.failed }), {
     "--plan [<stack> --yes --alone]": "writes",
@@ -89,7 +89,7 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
     "[--yes --dotenv]": "writes",
   })
     .description("plan, confirm and apply all stacks, or the named ones")
-    .argument("[stack...]", `${STACK_IDS.join(", ")} (default: all, in this order)`)
+    .argument("[stack...]", `${STACK_ARGUMENT_HELP} (default: all, in dependency order)`)
     .option("-y, --yes", "do not ask for confirmation, even if the claims cannot be read", false)
     .option("--plan <file>", "apply a reviewed plan of one stack, as saved by `gvfx diff --save`, without prompting")
     .option("--alone", "deploy even if an earlier stack has pending changes", false)
@@ -105,9 +105,13 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
           names: readonly string[],
           { yes, plan: reviewed, alone, dotenv }: Flags,
         ) => {
-          const stacks = parseStackNames(names);
-          if (stacks.includes("foundation")) requireUsableVersions(env);
-          if (stacks.includes("foundation")) refusePlaintextRpcChoice(findOpenPlaintextRpcChoice(env));
+          if (names.length === 0 || names.includes("foundation")) {
+            requireUsableVersions(env);
+            refusePlaintextRpcChoice(findOpenPlaintextRpcChoice(env));
+          }
+          const made = await synthesize(env);
+          const stacks = parseStackNames(names, made.stacks);
+          for (const warning of describeRemovedStacks(env, made.stacks)) logError(warning);
           await requireNoRestoreInProgress(connection, stacks);
           if (reviewed !== undefined && names.length !== 1)
             throw new Error(
@@ -121,7 +125,7 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
           const deployer = terraform(env);
           const { volumes = (to: Connection) => createVolumeInitializationClients(to, deployer) } = io;
           const options: DeployStacksOptions = {
-            synthesize: synthesizeCached,
+            synthesize,
             lackedSecrets: (_, jobs) => describeMissingSecrets(connection, jobs),
             reviewFoundation: () => reviewFoundation(connection, signal),
             ...io,
@@ -140,7 +144,7 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
             write,
             signal,
           };
-          if (names.length === 0 && (await needsFirstDeploy(env, options))) {
+          if (names.length === 0 && (await needsFirstDeploy(env, deployer))) {
             await runFirstDeploy(env, {
               connect: (token) => (token ? connect(env, { ...variables, NOMAD_TOKEN: token }, readFile) : connection),
               openRegistry: (host) => openRegistry(env, connection.credentials(), variables, host),
@@ -156,7 +160,8 @@ export function deployCommand(environment: () => Environment, io: DeployCommandD
             logError(
               `${dotenv} is not read after the first deploy. To add its secrets and compare its settings: ${gvfxInvocation(env.name)} secrets init --dotenv ${dotenv}`,
             );
-          const done = await deployStacks(env, stacks, options);
+          // All stacks come from one run of main.ts. Only the first deploy changes what it reads.
+          const done = await deployStacks(env, stacks, { ...options, synthesize: async () => made });
           return signal.aborted ? EXIT_CODE.interrupted : done ? EXIT_CODE.ok : EXIT_CODE.failed;
         },
       ),

@@ -1,4 +1,5 @@
 /** Checks that a stack's prerequisite stacks are deployed and up to date. */
+import { isOwnStack } from "../../contracts/stacks";
 import type { Environment } from "../../environments/schema";
 import { describeFailedPlan } from "./diff/failed-plan";
 import { readPlan, type PlannedChange } from "./diff/plan";
@@ -35,7 +36,9 @@ async function checkPrerequisiteStack(
   terraform: Pick<Terraform, "deployed" | "plan">,
 ): Promise<DependencyCheckResult> {
   try {
-    if ((await terraform.deployed(stack)).length === 0) return { refused: [`${stack} is not deployed`], notes: [] };
+    // A stack of main.ts may consist of outputs alone, so only its plan shows whether it is deployed.
+    if (!isOwnStack(stack) && (await terraform.deployed(stack)).length === 0)
+      return { refused: [`${stack} is not deployed`], notes: [] };
     const plan = await terraform.plan(stack, file, { refresh: false });
     if (plan !== undefined && isOnlyCertificateRenewal(plan))
       return { refused: [], notes: ["Nomad's certificates are due for renewal. Fix: gvfx deploy foundation"] };
@@ -43,6 +46,8 @@ async function checkPrerequisiteStack(
     const first = changes.filter((change) => !isJobOrVariableUpdate(change));
     if (first.length > 0)
       return { refused: [`${stack} has changes that must be deployed first: ${formatAddresses(first)}`], notes: [] };
+    if (changesCrossStackValue(plan))
+      return { refused: [`${stack} has not yet published a value that another stack reads`], notes: [] };
     return {
       refused: [],
       notes:
@@ -70,6 +75,16 @@ async function checkPrerequisiteStack(
  */
 function isJobOrVariableUpdate({ type, action }: PlannedChange): boolean {
   return action === "update" && (type === "nomad_job" || type === "nomad_variable");
+}
+
+/** Returns whether a plan adds or changes an output that cdktf created for a reference from another stack. */
+function changesCrossStackValue(plan: unknown): boolean {
+  const { output_changes: outputs = {} } = (plan ?? {}) as {
+    readonly output_changes?: Readonly<Record<string, { readonly actions: readonly string[] }>>;
+  };
+  return Object.entries(outputs).some(
+    ([name, { actions }]) => name.startsWith("cross-stack-output-") && ["create", "update"].includes(actions.join()),
+  );
 }
 
 /** Maximum number of resource addresses in a message. A first deploy has hundreds. */

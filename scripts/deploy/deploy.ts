@@ -1,12 +1,12 @@
 /** Deploys one stack by applying exactly one saved plan. Used by `gvfx deploy`, the lab and the pipeline. */
 import type { Environment } from "../../environments/schema";
-import { readPlan } from "./diff/plan";
+import { readPlan, type PlannedChange } from "./diff/plan";
 import { planFilePath, withTemporaryPlanFolder } from "../systems/terraform/plan-files";
 import type { TerraformJson } from "../systems/terraform/manifest";
 import { connect } from "../systems/connect";
 import { NomadOperatorClient } from "../systems/nomad/operator";
 import { connectToNomadWithDeployToken } from "../systems/terraform/nomad";
-import type { PlatformOrLabStackId, Terraform } from "../systems/terraform/terraform";
+import type { StackId, Terraform } from "../systems/terraform/terraform";
 import { saveStandaloneTradingCli } from "../trading/emergency/save";
 import type { LockedApplyRunner } from "./claim";
 import { followDeployments } from "./deployment-progress";
@@ -20,6 +20,8 @@ interface DeployOptions {
   readonly reviewed?: string;
   /** The configuration that the new plan must have. @default whichever is in the stack's folder */
   readonly synthesized?: TerraformJson;
+  /** Selects the planned changes to apply; the others stay pending. @default all are applied */
+  readonly only?: (change: PlannedChange) => boolean;
   /** Receives the plan, as printed by `terraform show -json`, and returns whether to apply it. @default always apply */
   readonly confirm?: (plan: unknown) => Promise<boolean>;
   /**
@@ -46,11 +48,7 @@ type DeployOutcome = "unchanged" | "declined" | "deployed";
  * Plans a stack (or loads its reviewed plan), confirms the plan and applies it.
  * @throws Error that states what failed, including why Nomad rejected a job
  */
-export async function deployStack(
-  env: Environment,
-  stack: PlatformOrLabStackId,
-  options: DeployOptions,
-): Promise<DeployOutcome> {
+export async function deployStack(env: Environment, stack: StackId, options: DeployOptions): Promise<DeployOutcome> {
   const outcome = await planAndApply(env, stack, options);
   // Rebuild the standalone emergency copy of `gvfx trading`, which depends on the app and cutover stacks.
   if (outcome !== "declined" && ["app", "cutover"].includes(stack))
@@ -58,25 +56,28 @@ export async function deployStack(
   return outcome;
 }
 
-async function planAndApply(
-  env: Environment,
-  stack: PlatformOrLabStackId,
-  options: DeployOptions,
-): Promise<DeployOutcome> {
-  const { terraform, reviewed, synthesized, say, notify, warn = say } = options;
+async function planAndApply(env: Environment, stack: StackId, options: DeployOptions): Promise<DeployOutcome> {
+  const { terraform, reviewed, synthesized, only, say, notify, warn = say } = options;
   if (stack === "app") for (const { what, fix } of listEnvironmentWarnings(env)) warn(`Warning: ${what}.\nFix: ${fix}`);
   if (reviewed !== undefined)
     return confirmAndApply(env, stack, await terraform.show(stack, reviewed), reviewed, options);
   return withTemporaryPlanFolder(env, async (folder) => {
     const file = planFilePath(folder, stack);
-    const plan = await terraform.plan(stack, file, { synthesized, say, notify });
+    let plan = await terraform.plan(stack, file, { synthesized, say, notify });
+    const changes = only && plan !== undefined ? readPlan(stack, plan).changes : [];
+    const left = changes.filter((change) => !only?.(change)).map(({ address }) => address);
+    if (left.length > 0) {
+      warn(`These changes were not confirmed, and stay pending: ${left.join(", ")}.\nFix: gvfx deploy ${stack}`);
+      const targets = changes.map(({ address }) => address).filter((address) => !left.includes(address));
+      plan = targets.length > 0 ? await terraform.plan(stack, file, { synthesized, targets, say, notify }) : undefined;
+    }
     return plan === undefined ? "unchanged" : confirmAndApply(env, stack, plan, file, options);
   });
 }
 
 async function confirmAndApply(
   env: Environment,
-  stack: PlatformOrLabStackId,
+  stack: StackId,
   plan: unknown,
   file: string,
   {
@@ -123,9 +124,13 @@ async function confirmAndApply(
   return "deployed";
 }
 
-/** Lists the Nomad jobs for which a plan has one of the actions. */
+/** Lists the IDs of the Nomad jobs for which a plan has one of the actions. */
 export function listPlannedJobs(stack: string, plan: unknown, actions = ["create", "update", "replace"]): string[] {
-  return readPlan(stack, plan).changes.flatMap(({ type, address, action }) =>
-    type === "nomad_job" && actions.includes(action) ? [address.slice("nomad_job.".length)] : [],
-  );
+  return readPlan(stack, plan).changes.flatMap(({ type, address, action, after }) => {
+    if (type !== "nomad_job" || !actions.includes(action)) return [];
+    // The platform names each resource after its job, but main.ts need not.
+    return [
+      typeof after.name === "string" ? after.name : address.slice(address.indexOf("nomad_job.") + "nomad_job.".length),
+    ];
+  });
 }

@@ -21,12 +21,12 @@ export function stepsAfterFirstDeploy({ name, dataPlane }: Environment, stack: S
       return [`for the CA file, secrets, image digests, volumes and the other stacks: ${gvfx} deploy`];
     case "data-plane":
       return dataPlane.initializeEmptyVolumes ? [DISABLE_VOLUME_INIT_INSTRUCTION] : [];
-    case "app":
-      return [];
     case "cutover":
       return [
         `check that the platform works: ${gvfx} smoke`,
         `show the steps that move the live system: ${gvfx} cutover plan`,
       ];
+    default:
+      return [];
   }
 }

@@ -1,16 +1,20 @@
 /** Parses the stack names given on a command line. */
 import { STACK_IDS } from "../../contracts/stacks";
-import type { StackId } from "../systems/terraform/terraform";
+import { orderStacks, type StackGraph } from "../systems/terraform/manifest";
+
+/** Describes the stacks that a command accepts, for its help. */
+export const STACK_ARGUMENT_HELP = `${STACK_IDS.join(", ")}, or a stack of your main.ts`;
 
 /**
- * Returns the named stacks in dependency order, or all stacks if none is named.
+ * Returns the named stacks in dependency order, or all stacks if none is named. Only `gvfx lab` handles "lab".
  * @throws Error for an unknown name, listing the valid ones
  */
-export function parseStackNames(names: readonly string[]): StackId[] {
-  const unknown = names.filter((name) => !(STACK_IDS as readonly string[]).includes(name));
+export function parseStackNames(names: readonly string[], stacks: StackGraph): string[] {
+  const all = orderStacks(stacks).filter((stack) => stack !== "lab");
+  const unknown = names.filter((name) => !all.includes(name));
   if (unknown.length > 0)
     throw new Error(
-      `${unknown.join(", ")} ${unknown.length === 1 ? "is not a stack" : "are not stacks"}; choose from ${STACK_IDS.join(", ")}`,
+      `${unknown.join(", ")} ${unknown.length === 1 ? "is not a stack" : "are not stacks"}; choose from ${all.join(", ")}`,
     );
-  return STACK_IDS.filter((stack) => names.length === 0 || names.includes(stack));
+  return all.filter((stack) => names.length === 0 || names.includes(stack));
 }

@@ -8,7 +8,7 @@ import type { Environment } from "../../environments/schema";
 import { confirm as confirmWithOperator, type Consent } from "../command/confirm";
 import { describePlan } from "./diff/describe";
 import { describeFailedPlan } from "./diff/failed-plan";
-import { readPlan } from "./diff/plan";
+import { readPlan, type PlannedChange } from "./diff/plan";
 import { mapAddressesToConstructPaths } from "./diff/planner";
 import { listDestructiveChanges, formatDiffText, type StackPlanOutcome } from "./diff/report";
 import { requireExistingState } from "../../constructs/state/former-states";
@@ -59,6 +59,8 @@ export interface DeployStacksOptions {
   readonly alone: boolean;
   /** Whether the deploy is a step of `gvfx release`. @default false */
   readonly isRelease?: boolean;
+  /** Selects the planned changes to apply; the others stay pending. @default all are applied */
+  readonly only?: (change: PlannedChange) => boolean;
   readonly write: (text: string) => void;
   readonly signal: AbortSignal;
 }
@@ -124,9 +126,7 @@ async function planAndApply(
 ): Promise<boolean> {
   const { terraform, lackedSecrets, consent, underClaim, reviewed, alone, write, signal } = options;
   const gvfx = gvfxInvocation(env.name);
-  const before = made.stacks[stack].dependencies.filter(
-    (id) => id !== "lab" && !ids.includes(id as StackId),
-  ) as StackId[];
+  const before = made.stacks[stack].dependencies.filter((id) => id !== "lab" && !ids.includes(id));
   const { refused, notes } = alone ? { refused: [], notes: [] } : await checkStackDependencies(env, before, terraform);
   if (refused.length > 0)
     throw new Error(
@@ -176,6 +176,7 @@ async function planAndApply(
       terraform,
       reviewed,
       synthesized: made.stacks[stack].terraform,
+      only: options.only,
       confirm,
       underClaim,
       say: (line) => write(`[${seconds().padStart(4)} s] ${line}`),

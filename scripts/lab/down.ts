@@ -3,6 +3,7 @@ import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { ERRORED_STATE_FILE } from "../../constructs/state/unsaved-state";
 import { getGvfxEnvValue } from "../../environments/load";
+import { outputFolder } from "../../environments/output";
 import type { Environment, Lab } from "../../environments/schema";
 import { containerName } from "../../constructs/lab/names";
 import { DockerClient } from "../systems/docker";
@@ -14,13 +15,14 @@ import { createLiveStepListReporter } from "../procedure/list-reporter";
 import { createLogReporter } from "../procedure/reporter";
 import { runProcedure, type StepTiming } from "../procedure/runner";
 import type { ProcedureStepSequence } from "../procedure/step";
-import { LAB_STACKS, synthesizeLab } from "./terraform";
+import { listLabStacks, synthesizeLab } from "./terraform";
+import { findLocalStateFile } from "../systems/terraform/local-states";
 import { Terraform } from "../systems/terraform/terraform";
 import { standaloneTradingCliPath } from "../trading/emergency/save";
 
 interface LabTeardownOptions {
   /**
-   * Whether to first destroy the four platform stacks in reverse order, as on real machines.
+   * Whether to first destroy the stacks in reverse order, as on real machines.
    * @default false, because removing the lab's containers also removes everything deployed in them
    */
   readonly stacks?: boolean;
@@ -34,37 +36,32 @@ export async function tearDownLab(
   { stacks = false, terminal, write }: LabTeardownOptions,
 ): Promise<StepTiming[]> {
   const terraform = new Terraform(env);
+  const isDeployed = (stack: string): boolean => existsSync(findLocalStateFile(env, stack) ?? "");
+  const destroys = stacks && isDeployed("lab");
+  // The synth names the stacks, and so the steps.
+  if (destroys) await synthesizeLab(getGvfxEnvValue(env.name)).catch(adviseRemoval);
   // A stack that was never deployed has no state, and nothing to destroy.
-  const deployed = [...LAB_STACKS]
+  const inReverse = (destroys ? listLabStacks(outputFolder(env.name)) : [])
     .reverse()
-    .filter((stack) => env.backend.kind === "local" && existsSync(join(env.backend.folder, `${stack}.tfstate`)));
-  const inReverse: ProcedureStepSequence =
-    stacks && deployed.length > 0
-      ? [
-          { title: "synth", run: () => synthesizeLab(getGvfxEnvValue(env.name)) },
-          ...deployed.flatMap((stack): ProcedureStepSequence => [
-            ...(stack === "foundation"
-              ? [{ title: "delete Nomad's variables", run: () => removeNomadVariables(env) }]
-              : []),
-            { title: `${stack}: destroy`, run: ({ report }) => terraform.destroy(stack, report) },
-          ]),
-        ]
-      : [];
+    .filter(isDeployed)
+    .flatMap((stack): ProcedureStepSequence => [
+      ...(stack === "foundation" ? [{ title: "delete Nomad's variables", run: () => removeNomadVariables(env) }] : []),
+      { title: `${stack}: destroy`, run: ({ report }) => terraform.destroy(stack, report) },
+    ]);
   const steps = [
     ...inReverse,
     { title: "delete containers, volumes, network and state", run: () => removeLabResources(env, lab) },
   ];
   const reporter = terminal ? await createLiveStepListReporter(steps) : createLogReporter(write);
-  try {
-    return await runProcedure({ steps }, { reporter });
-  } catch (error) {
-    throw stacks
-      ? new Error(
-          `${(error as Error).message}\nFix: remove the lab's remaining machines and Terraform states: npm run gvfx -- lab down`,
-          { cause: error },
-        )
-      : error;
-  }
+  const running = runProcedure({ steps }, { reporter });
+  return stacks ? running.catch(adviseRemoval) : running;
+}
+
+function adviseRemoval(error: Error): never {
+  throw new Error(
+    `${error.message}\nFix: remove the lab's remaining machines and Terraform states: npm run gvfx -- lab down`,
+    { cause: error },
+  );
 }
 
 /**
@@ -100,7 +97,8 @@ async function removeLabResources(env: Environment, lab: Lab): Promise<string> {
   ]);
   if (networks.length > 0) await engine.text(["network", "rm", ...networks]);
   if (env.backend.kind === "local") rmSync(env.backend.folder, { recursive: true, force: true });
-  for (const stack of LAB_STACKS) rmSync(join(new Terraform(env).folder(stack), ERRORED_STATE_FILE), { force: true });
+  for (const stack of listLabStacks(outputFolder(env.name)))
+    rmSync(join(new Terraform(env).folder(stack), ERRORED_STATE_FILE), { force: true });
   for (const file of [env.images.lockFile, env.nomad.rotationFile, env.nomad.caFile])
     if (file) rmSync(file, { force: true });
   // Delete the local files that refer to the removed machines. Data exports and records of past runs are kept.

@@ -1,9 +1,11 @@
 /**
- * `gvfx lab up`: builds the images, and deploys the lab stack and the four platform stacks. Every step is idempotent,
+ * `gvfx lab up`: builds the images, and deploys the lab stack, the platform's and those of main.ts. Every step is idempotent,
  * so a repeated or interrupted run does only the remaining work.
  */
 import { chmodSync, mkdirSync } from "node:fs";
 import { getGvfxEnvValue } from "../../environments/load";
+import { isOwnStack } from "../../contracts/stacks";
+import { outputFolder } from "../../environments/output";
 import type { Environment, Lab } from "../../environments/schema";
 import { readLabEndpointsAndCredentials } from "../systems/lab/credentials";
 import {
@@ -29,7 +31,8 @@ import { runProcedure, type StepTiming } from "../procedure/runner";
 import type { RunnableProcedureStep, StepContext, ProcedureStepSequence } from "../procedure/step";
 import { synthesizeLab } from "./terraform";
 import { deployStack } from "../deploy/deploy";
-import { Terraform, type PlatformOrLabStackId } from "../systems/terraform/terraform";
+import { orderStacks, readManifest, type StackGraph } from "../systems/terraform/manifest";
+import { Terraform, type StackId } from "../systems/terraform/terraform";
 import { performInitialWorkerHandover } from "./worker-owner";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../worker/lease-access";
 import type { CutoverSide } from "../systems/sides";
@@ -69,16 +72,29 @@ export async function deployLab(
   const terraform = new Terraform(env);
   // On a terminal, show warnings as notices, because the live task list buffers ordinary output until it ends.
   const warn = terminal ? showNotice : write;
-  const deploy = (stack: PlatformOrLabStackId, title: string): RunnableProcedureStep => ({
+  const deploys = new Map<StackId, Promise<void>>();
+  const readStacks = (): StackGraph => readManifest(outputFolder(env.name)) ?? {};
+  const apply = async (stack: StackId, report: StepContext["report"]): Promise<void> => {
+    // Deploy the lab stack even if a container is crash-looping, because that deploy may fix it.
+    if (stack !== "lab") await requireNoCrashLoopingContainer();
+    await deployStack(env, stack, { terraform, say: report, notify: write, warn }).catch(async (error: unknown) => {
+      await requireNoCrashLoopingContainer().catch((crash: Error) => warn(crash.message));
+      throw error;
+    });
+  };
+  /** Deploys a stack once, after its dependencies. The cutover stack runs beside app, which it does not need. */
+  const deployOnce = (stack: StackId, report: StepContext["report"]): Promise<void> => {
+    const start = async (): Promise<void> => {
+      for (const before of readStacks()[stack].dependencies)
+        if (stack !== "cutover" || before !== "app") await deployOnce(before, report);
+      await apply(stack, report);
+    };
+    if (!deploys.has(stack)) deploys.set(stack, start());
+    return deploys.get(stack)!;
+  };
+  const deploy = (stack: StackId, title: string): RunnableProcedureStep => ({
     title: `${stack}: ${title}`,
-    run: async ({ report }) => {
-      // Deploy the lab stack even if a container is crash-looping, because that deploy may fix it.
-      if (stack !== "lab") await requireNoCrashLoopingContainer();
-      await deployStack(env, stack, { terraform, say: report, notify: write, warn }).catch(async (error: unknown) => {
-        await requireNoCrashLoopingContainer().catch((crash: Error) => warn(crash.message));
-        throw error;
-      });
-    },
+    run: ({ report }) => deployOnce(stack, report),
   });
 
   const realConvex = appSource?.convex;
@@ -186,6 +202,14 @@ export async function deployLab(
         [deploy("app", "api, frontend, rl-service, worker, gateway")],
         [deploy("cutover", "switches, guardian")],
       ],
+    },
+    {
+      title: "the stacks of main.ts",
+      async run({ report }) {
+        const own = orderStacks(readStacks()).filter(isOwnStack);
+        for (const stack of own) await deployOnce(stack, report);
+        return own.join(", ") || "none";
+      },
     },
     {
       title: "worker: its owner",

@@ -4,6 +4,7 @@
  * process exits; all other claims end with their process.
  */
 import { randomUUID } from "node:crypto";
+import { isOwnStack } from "../../contracts/stacks";
 import { Duration } from "../../contracts/units";
 import { UserError } from "../command/errors";
 import { CLAIM_RULES, type ClaimKind } from "./claim-rules";
@@ -209,14 +210,16 @@ function revoke(claim: ProcedureClaim): ProcedureClaim[] {
 
 /**
  * Returns whether a restore's claim (lock) blocks deploying `stacks`. During a restore, the data-plane and app stacks
- * would start jobs on half-restored volumes, or resume trading on unreconciled data.
+ * would start jobs on half-restored volumes, or resume trading on unreconciled data. A stack of main.ts may
+ * have jobs that use the data too, so it waits as long as app.
  */
 export function doesRestoreClaimBlockDeploy(
   { kind, deployable = [] }: ProcedureClaim,
   stacks: readonly string[],
 ): boolean {
+  const affected = stacks.map((stack) => (isOwnStack(stack) ? "app" : stack));
   return (
-    kind === "restore" && stacks.some((stack) => ["data-plane", "app"].includes(stack) && !deployable.includes(stack))
+    kind === "restore" && affected.some((stack) => ["data-plane", "app"].includes(stack) && !deployable.includes(stack))
   );
 }
 

@@ -12,6 +12,7 @@ import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { HcpDouble } from "../../../lab/doubles/hcp/server";
 import { HcpClient } from "../../../scripts/systems/hcp";
+import { EMPTY_STACKS } from "../support/manifest";
 import { hcpCommand } from "../../../scripts/deploy/hcp/command";
 import { buildTerraformCredentialEnv } from "../../../scripts/systems/connect";
 import { run } from "../../../scripts/systems/run";
@@ -75,7 +76,8 @@ describeUnless(hasTerraform ? undefined : "no terraform", "HCP Terraform", () =>
       ca: readFileSync(double.caFile!, "utf8"),
     });
     await client.createWorkspace({ name: "gvfx-elsewhere-app" }, "prj-1");
-    await hcpCommand(() => env, { write: () => undefined, client: () => client }).parseAsync(["move-state"], {
+    const io = { write: () => undefined, client: () => client, synthesize: async () => ({ stacks: EMPTY_STACKS }) };
+    await hcpCommand(() => env, io).parseAsync(["move-state"], {
       from: "user",
     });
     expect([await terraform.plan("app", "app.tfplan"), await terraform.outputs("app")]).toEqual([

@@ -9,6 +9,7 @@ import { STACK_IDS } from "../../../contracts/stacks";
 import { parsed } from "../../command/support/parsed";
 import { expectTranscript, type Said } from "../../command/support/transcript";
 import { synthesizeStacks } from "../../stacks/support/synthesized";
+import { synthesizeWithManifest } from "../support/manifest";
 import { errorReply } from "../../../lab/doubles/hcp/protocol";
 import { HcpDouble } from "../../../lab/doubles/hcp/server";
 import type { Organization, Workspace } from "../../../lab/doubles/hcp/organization";
@@ -55,6 +56,7 @@ async function init(
   const command = hcpCommand(() => env, {
     variables: { TFE_TOKEN: double.token, ...variables },
     write: (text) => written.push(text),
+    synthesize: async () => ({ stacks: synthesizeWithManifest(env) }),
     client: (of, token) =>
       new HcpClient(double.address, of.organization, token, { beforeRetry: async () => undefined }),
   });
@@ -122,7 +124,7 @@ test("foundation's state is shared with the other stacks; run triggers chain fou
 
 test("each workspace shares its state with exactly the stacks that read it through terraform_remote_state", () => {
   const stacks = synthesizeStacks(environment);
-  for (const { name, readers } of desiredWorkspaces(environment, backend)) {
+  for (const { name, readers } of desiredWorkspaces(environment, backend, synthesizeWithManifest(environment))) {
     const found = STACK_IDS.filter((stack) =>
       Object.values(stacks[stack].data?.terraform_remote_state ?? {}).some(
         ({ config }) => (config as { workspaces: { name: string } }).workspaces.name === name,

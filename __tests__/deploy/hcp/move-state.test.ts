@@ -12,6 +12,7 @@ import { parsed } from "../../command/support/parsed";
 import { problem } from "../../command/support/problem";
 import { expectTranscript, type Said } from "../../command/support/transcript";
 import { environment } from "../../jobs/support/example-environment";
+import { EMPTY_STACKS } from "../support/manifest";
 
 const STATES = join(".gvfx", "state", "production");
 const env: Environment = {
@@ -69,6 +70,7 @@ async function move(args: readonly string[] = []): Promise<Said> {
   const command = hcpCommand(() => env, {
     variables: { TFE_TOKEN: double.token },
     write: (text) => written.push(text),
+    synthesize: async () => ({ stacks: EMPTY_STACKS }),
     client: (of, token) =>
       new HcpClient(double.address, of.organization, token, { beforeRetry: async () => undefined }),
   });

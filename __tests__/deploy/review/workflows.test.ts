@@ -4,7 +4,6 @@ import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, w
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse } from "yaml";
-import { STACK_IDS } from "../../../contracts/stacks";
 
 interface Step {
   readonly uses?: string;
@@ -22,6 +21,7 @@ interface Job {
   readonly uses?: string;
   readonly with?: Readonly<Record<string, unknown>>;
   readonly secrets?: Readonly<Record<string, string>>;
+  readonly strategy?: object;
   readonly steps?: readonly Step[];
 }
 interface Workflow {
@@ -83,7 +83,8 @@ test("each job has the expected environment, secrets and write permissions", () 
       secrets: ["CONSUL_HTTP_TOKEN", "HCP_APPLY_TOKEN", "PLAN_KEY"],
       more: [],
     },
-    ...Object.fromEntries(STACK_IDS.map((stack) => [`deploy ${stack}`, nothing])),
+    "deploy stacks": nothing,
+    "deploy deploy": nothing,
   });
   for (const { permissions } of Object.values(workflows))
     expect(Object.values(permissions).filter((access) => access !== "read")).toEqual([]);
@@ -204,19 +205,44 @@ test("a pull request's live plan forces Terraform's local backend", () => {
 test("the reusable deploy workflow declares exactly the secrets that it uses, and each caller passes exactly those", () => {
   const named = secretsIn(deployStack.jobs);
   expect(Object.keys(deployStack.on.workflow_call!.secrets!).sort()).toEqual(named);
-  for (const job of Object.values(deploy.jobs))
-    expect(job.secrets).toEqual(Object.fromEntries(named.map((name) => [name, `\${{ secrets.${name} }}`])));
+  expect(deploy.jobs.stacks.uses).toBeUndefined();
+  expect(deploy.jobs.deploy.secrets).toEqual(
+    Object.fromEntries(named.map((name) => [name, `\${{ secrets.${name} }}`])),
+  );
 });
 
-test("every stack is deployed after its dependencies, and cutover only manually", () => {
-  expect(Object.keys(deploy.jobs)).toEqual([...STACK_IDS]);
-  for (const stack of STACK_IDS) expect([stack, deploy.jobs[stack].with]).toEqual([stack, { stack }]);
-  expect([deploy.jobs["data-plane"].needs, deploy.jobs.app.needs]).toEqual([
-    "foundation",
-    ["foundation", "data-plane"],
-  ]);
-  expect(deploy.jobs.cutover.if).not.toContain("push");
+test("the manifest's stacks are deployed one at a time, and a failure stops the later ones", () => {
+  expect(Object.keys(deploy.jobs)).toEqual(["stacks", "deploy"]);
+  expect(deploy.jobs.deploy).toMatchObject({
+    needs: "stacks",
+    strategy: {
+      "max-parallel": 1,
+      "fail-fast": true,
+      matrix: { stack: "${{ fromJSON(needs.stacks.outputs.order) }}" },
+    },
+    with: { stack: "${{ matrix.stack }}" },
+  });
   for (const job of Object.values(deploy.jobs)) expect(job.if).toContain("vars.GVFX_DEPLOY == 'on'");
+});
+
+const hasJq = spawnSync("jq", ["--version"]).status === 0;
+(hasJq ? test : test.skip).each([
+  ["push", "", '["foundation","queue","app","extras"]'],
+  ["workflow_dispatch", "cutover", '["cutover"]'],
+])("cutover is deployed only manually (needs jq): a %s for %j deploys %s", (GITHUB_EVENT_NAME, STACK, order) => {
+  const folder = mkdtempSync(join(tmpdir(), "gvfx-order-"));
+  try {
+    // A double of `gvfx review touched [--of STACK]`.
+    const all = '["foundation","queue","app","cutover","extras"]';
+    writeFileSync(join(folder, "npm"), `#!/bin/sh\nif [ "$7" ]; then echo "[\\"$8\\"]"; else echo '${all}'; fi\n`, {
+      mode: 0o755,
+    });
+    const env = { PATH: `${folder}:${process.env.PATH}`, GITHUB_EVENT_NAME, STACK, GITHUB_OUTPUT: join(folder, "out") };
+    expect(spawnSync("bash", ["-e"], { input: deploy.jobs.stacks.steps!.at(-1)!.run, env }).status).toBe(0);
+    expect(readFileSync(env.GITHUB_OUTPUT, "utf8")).toBe(`order=${order}\n`);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
 });
 
 test("the reviewed plan is the one applied, and it is uploaded encrypted", () => {

@@ -1,11 +1,10 @@
 /** `gvfx diff`: summarizes what a deploy would change, for the terminal or as a pull request comment. */
 import { Command } from "commander";
 import type { Environment } from "../../../environments/schema";
-import { STACK_IDS } from "../../../contracts/stacks";
 import { allowInDryRun } from "../../command/write-guard";
 import { replaceFile } from "../../systems/replace-file";
 import { synthesizeCached, type SynthResult } from "../../systems/terraform/synth-cache";
-import { Terraform, type StackId } from "../../systems/terraform/terraform";
+import { Terraform } from "../../systems/terraform/terraform";
 import { errorMessage } from "../../command/format";
 import { createSavedPlanReader } from "./folder-planner";
 import { planFilePath, withTemporaryPlanFolder } from "../../systems/terraform/plan-files";
@@ -13,7 +12,8 @@ import { planAndDescribeStack, type StackPlanner } from "./planner";
 import { formatDiffComment, formatDiffText, diffExitCode, type EnvironmentDiff, type StackPlanOutcome } from "./report";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
-import { parseStackNames } from "../stack-names";
+import { describeRemovedStacks } from "../removed-stacks";
+import { parseStackNames, STACK_ARGUMENT_HELP } from "../stack-names";
 import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 import { declareModes } from "../../command/modes";
 
@@ -47,7 +47,7 @@ export function diffCommand(environment: () => Environment, io: DiffCommandDepen
     { "--revision": "--comment" },
   )
     .description("summarize what a deploy would change, destructive changes first")
-    .argument("[stack...]", `${STACK_IDS.join(", ")} (default: all)`)
+    .argument("[stack...]", `${STACK_ARGUMENT_HELP} (default: all)`)
     .option("--comment <file>", "also write the summary as a pull request comment, in Markdown")
     .option("--revision <text>", "the planned commit, named in the comment")
     .option(
@@ -66,31 +66,36 @@ export function diffCommand(environment: () => Environment, io: DiffCommandDepen
         "Exit status: 0 no changes, 2 changes, 1 guardrail violation or failed plan.",
     )
     .action(
-      run(async ({ env, printResult }, names: readonly string[], { comment, revision, save, from }: Flags) => {
-        const diff = await computeDiff(env, parseStackNames(names), {
-          synthesize,
-          planner: from === undefined ? planner(env) : createSavedPlanReader(from),
-          save,
-        });
-        if (comment !== undefined)
-          allowInDryRun("requested", () => replaceFile(comment, formatDiffComment(diff, { revision })));
-        printResult(diff, () => formatDiffText(diff));
-        return diffExitCode(diff);
-      }),
+      run(
+        async ({ env, printResult, logError }, names: readonly string[], { comment, revision, save, from }: Flags) => {
+          const diff = await computeDiff(env, names, {
+            synthesize,
+            planner: (stacks) => (from === undefined ? planner(env) : createSavedPlanReader(from, stacks)),
+            warn: logError,
+            save,
+          });
+          if (comment !== undefined)
+            allowInDryRun("requested", () => replaceFile(comment, formatDiffComment(diff, { revision })));
+          printResult(diff, () => formatDiffText(diff));
+          return diffExitCode(diff);
+        },
+      ),
     );
 }
 
 interface DiffOptions {
   readonly synthesize: (env: Environment) => Promise<SynthResult>;
-  readonly planner: StackPlanner;
+  /** Creates the planner, given the ids of all stacks. */
+  readonly planner: (stacks: readonly string[]) => StackPlanner;
+  readonly warn: (text: string) => void;
   /** Folder in which to save the plan files. @default the plans are discarded */
   readonly save: string | undefined;
 }
 
 async function computeDiff(
   env: Environment,
-  ids: readonly StackId[],
-  { synthesize, planner, save }: DiffOptions,
+  names: readonly string[],
+  { synthesize, planner: createPlanner, warn, save }: DiffOptions,
 ): Promise<EnvironmentDiff> {
   let made: SynthResult;
   try {
@@ -102,6 +107,9 @@ async function computeDiff(
       guardrails: { broken: errorMessage(error) },
     };
   }
+  const ids = parseStackNames(names, made.stacks);
+  const planner = createPlanner(parseStackNames([], made.stacks));
+  for (const warning of describeRemovedStacks(env, made.stacks)) warn(warning);
   const all = (folder: string): Promise<StackPlanOutcome[]> =>
     Promise.all(
       ids.map((stack) => planAndDescribeStack(stack, made.stacks[stack], planner, planFilePath(folder, stack))),

@@ -1,17 +1,22 @@
 /** Turns a failed `terraform plan` into an entry of the diff report. */
 import { PROTECTED_RESOURCES, protectedResource } from "../../../constructs/guardrails/protected";
 import { RunFailed } from "../../systems/run";
+import { explainNomadRefusal } from "../../systems/terraform/nomad";
 import { errorMessage } from "../../command/format";
 import type { StackPlanOutcome } from "./report";
 import { redactRecognizedSecrets } from "./secrets";
 
-/** Advice by the TLS error in Terraform's output. */
-const TLS_FIXES: readonly (readonly [RegExp, string])[] = [
+/** Advice by the error in Terraform's output. */
+const FIXES: readonly (readonly [RegExp, string])[] = [
   [
     /signed\s+by\s+unknown\s+authority/,
     "\nFix: if it is Nomad's certificate, the CA file is stale or the node belongs to another cluster; gvfx doctor names its owner",
   ],
   [/certificate\s+has\s+expired/, "\nFix: if it is Nomad's certificate, see docs/runbooks/certificates-expired.md"],
+  [
+    /(Unable to find remote state|Unsupported attribute)[^]*cross-stack-reference-input-/,
+    "\nFix: this stack reads a value that another has not published yet. Deploy them in order: gvfx deploy",
+  ],
 ];
 
 /**
@@ -34,7 +39,7 @@ export function describeFailedPlan(
       return { what: type === "nomad_job" ? `job ${name}` : address, loss };
     },
   );
-  const fix = TLS_FIXES.find(([pattern]) => pattern.test(output))?.[1] ?? "";
+  const fix = FIXES.find(([pattern]) => pattern.test(output))?.[1] ?? explainNomadRefusal(stack, output);
   return { outcome: "failed", stack, problem: redactRecognizedSecrets(extractErrors(output)) + fix, refused };
 }
 

@@ -4,7 +4,6 @@
  */
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { STACK_IDS } from "../../../contracts/stacks";
 import { parseJson } from "../../command/json";
 import { decodeTextBytes } from "../../../contracts/text-file";
 import { sh } from "../../../contracts/shell";
@@ -14,9 +13,9 @@ import type { StackPlanner } from "./planner";
  * Returns a planner that reads each stack's plan from `folder`.
  * @throws Error if the folder is missing, or has files but no plan, which would otherwise be reported as "no change"
  */
-export function createSavedPlanReader(folder: string): StackPlanner {
+export function createSavedPlanReader(folder: string, stacks: readonly string[]): StackPlanner {
   const files = listPlanFolder(folder);
-  const names = STACK_IDS.map((stack) => `${stack}.json`);
+  const names = stacks.map((stack) => `${stack}.json`);
   const write = (stack: string): string => sh`terraform show -json PLAN > ${join(folder, `${stack}.json`)}`;
   if (files.length > 0 && !files.some((file) => /\.tfplan$/.test(file) || names.includes(file)))
     throw new Error(`${folder} holds no plan: none of ${names.join(", ")}.\nFix: ${write("STACK")}`);

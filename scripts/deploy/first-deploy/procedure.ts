@@ -20,9 +20,10 @@ import { isDisposableEnvironment } from "../../systems/connect";
 import type { Connection } from "../../systems/connection";
 import { imageLockPath } from "../../systems/image-lock";
 import { replaceFile } from "../../systems/replace-file";
-import type { StackId } from "../../systems/terraform/terraform";
+import type { StackId, Terraform } from "../../systems/terraform/terraform";
 import { isFirstDeploy, DISABLE_VOLUME_INIT_INSTRUCTION } from "../next-steps";
 import { describeMissingSecrets } from "../secrets";
+import { parseStackNames } from "../stack-names";
 import { deployOneStack, type DeployStacksOptions } from "../stacks";
 import type { pullAppImages } from "./app-images";
 import { pinMissingImages, type RegistryClientFactory } from "./pin-images";
@@ -53,14 +54,10 @@ const SECRET_STORE_PERMISSIONS = "read, create and update the secrets";
 
 /**
  * Returns whether the first deploy has not run or not finished. Returns false if a state cannot be read, so that the
- * regular deploy reports the error.
+ * regular deploy reports the error. The stacks must be synthesized.
  */
-export async function needsFirstDeploy(
-  env: Environment,
-  { terraform, synthesize }: Pick<DeployStacksOptions, "terraform" | "synthesize">,
-): Promise<boolean> {
+export async function needsFirstDeploy(env: Environment, terraform: Pick<Terraform, "deployed">): Promise<boolean> {
   if (isDisposableEnvironment(env)) return false;
-  await synthesize(env);
   try {
     const isUndeployed = async (stack: StackId) => isFirstDeploy(stack, await terraform.deployed(stack));
     return (
@@ -74,7 +71,7 @@ export async function needsFirstDeploy(
 export async function runFirstDeploy(env: Environment, options: FirstDeployOptions): Promise<void> {
   const { write, signal } = options.stacks;
   const gvfx = gvfxInvocation(env.name);
-  const steps = createSteps(env, options);
+  const steps = createSteps(env, parseStackNames([], (await options.stacks.synthesize(env)).stacks), options);
   const reporter: StepReporter = {
     start(step) {
       write(`== ${steps.indexOf(step) + 1}/${steps.length} ${step.title}`);
@@ -115,7 +112,12 @@ export async function runFirstDeploy(env: Environment, options: FirstDeployOptio
   );
 }
 
-function createSteps(env: Environment, options: FirstDeployOptions): RunnableProcedureStep[] {
+/** @param order every stack, in deploy order */
+function createSteps(
+  env: Environment,
+  order: readonly StackId[],
+  options: FirstDeployOptions,
+): RunnableProcedureStep[] {
   const { terraform, synthesize, write } = options.stacks;
   let { secrets } = options;
   const resumed = existsSync(firstDeployMarkerPath(env));
@@ -156,6 +158,8 @@ function createSteps(env: Environment, options: FirstDeployOptions): RunnablePro
     },
   });
 
+  const afterFoundation = order.indexOf("foundation") + 1;
+
   return [
     {
       title: "image digests",
@@ -171,7 +175,7 @@ function createSteps(env: Environment, options: FirstDeployOptions): RunnablePro
         return "no required secret is missing";
       },
     },
-    deploy("foundation"),
+    ...order.slice(0, afterFoundation).map(deploy),
     {
       title: "CA file",
       async run() {
@@ -208,9 +212,7 @@ function createSteps(env: Environment, options: FirstDeployOptions): RunnablePro
       title: "first-boot volumes",
       run: () => permitVolumeInitialization(env, options.volumes(connection), { resumed }),
     },
-    deploy("data-plane"),
-    deploy("app"),
-    deploy("cutover"),
+    ...order.slice(afterFoundation).map(deploy),
     { title: "health check", run: ({ signal }) => options.checkHealth(connection, signal) },
   ];
 }

@@ -15,16 +15,22 @@ import { findUnmigratedLocalStates, findLeftoverStateFiles } from "../../../cons
 import { reconcileHcpWorkspaces, type WorkspaceVariableProblem } from "./init";
 import { migrateStatesToHcp } from "./move";
 import { formatRemainingSteps } from "./remaining-steps";
+import { synthesizeCached, type SynthResult } from "../../systems/terraform/synth-cache";
 import { hcpTokenVariableName } from "../../systems/terraform/token";
 import { desiredWorkspaces, type HcpBackend } from "./desired-workspaces";
 
 interface HcpCommandDependencies extends CommandIo {
   /** Creates the API client. @default an HTTPS client for the backend's hostname */
   readonly client?: (backend: HcpBackend, token: string) => HcpClient;
+  /** Synthesizes the stacks. @default cached synthesis into the environment's output folder */
+  readonly synthesize?: (env: Environment) => Promise<Pick<SynthResult, "stacks">>;
 }
 
 export function hcpCommand(environment: () => Environment, io: HcpCommandDependencies = {}): Command {
-  const { client = (backend, token) => new HcpClient(`https://${backend.hostname}`, backend.organization, token) } = io;
+  const {
+    client = (backend, token) => new HcpClient(`https://${backend.hostname}`, backend.organization, token),
+    synthesize = synthesizeCached,
+  } = io;
   const run = createCommandActionFactory(environment, io);
   const command = declareExitCodes(new Command("hcp"), { onError: EXIT_CODE.failed }).description(
     "set up HCP Terraform as the state backend",
@@ -75,7 +81,7 @@ export function hcpCommand(environment: () => Environment, io: HcpCommandDepende
           client: client(backend, token),
           project: backend.project,
           agentPool,
-          workspaces: desiredWorkspaces(env, backend),
+          workspaces: desiredWorkspaces(env, backend, (await synthesize(env)).stacks),
           variables: { ...variables, CONSUL_HTTP_TOKEN: readConsulToken(variables, task.readFile) },
           dryRun: plan,
           say: write,
@@ -120,11 +126,14 @@ export function hcpCommand(environment: () => Environment, io: HcpCommandDepende
         const { env, write } = task;
         const { backend, token } = login(task, "may write states");
         const gvfx = gvfxInvocation(env.name);
+        // Synthesize first: the states of the stacks in main.ts are found by their synthesized folders.
+        const workspaces = desiredWorkspaces(env, backend, (await synthesize(env)).stacks);
         const states = findUnmigratedLocalStates(env, from);
         await migrateStatesToHcp({
           client: client(backend, token),
           workspacePrefix: backend.workspacePrefix,
           states,
+          stacks: workspaces.map(({ stack }) => stack),
           init: `${gvfx} hcp init --agent-pool NAME`,
           say: write,
         }).catch(createErrorHandler(backend));

@@ -1,9 +1,15 @@
 /** The HCP Terraform workspaces, settings and variables that an environment needs. Has no side effects. */
-import { existsSync } from "node:fs";
-import { STACK_IDS } from "../../../contracts/stacks";
+import { usesEnvironmentBackend } from "../../../constructs/state/state-location";
+import { isOwnStack } from "../../../contracts/stacks";
 import type { Environment } from "../../../environments/schema";
+import {
+  listDirectDependencies,
+  orderStacks,
+  type SynthesizedStack,
+  type TerraformJson,
+} from "../../systems/terraform/manifest";
+import { chooseNomadToken } from "../../systems/terraform/nomad-role";
 
-export type StackId = (typeof STACK_IDS)[number];
 export type HcpBackend = Extract<Environment["backend"], { kind: "hcp" }>;
 
 /** Settings of every workspace: an operator confirms each run, and an agent on the tailnet executes it. */
@@ -18,28 +24,6 @@ export const WORKSPACE_SETTINGS = {
   "terraform-version": "~> 1.11.0",
 } as const;
 
-/**
- * For each stack, the stacks that read its outputs. The only shared output is Nomad's CA certificate, which no stack
- * needs to read once the environment's CA file exists.
- */
-const STATE_READERS: Readonly<Record<StackId, readonly StackId[]>> = {
-  foundation: ["data-plane", "app", "cutover"],
-  "data-plane": [],
-  app: [],
-  cutover: [],
-};
-
-/**
- * Run triggers: maps each stack to the stacks whose apply queues a run in its workspace. The run then waits for
- * confirmation. The cutover stack has no trigger, so only an operator starts its runs.
- */
-const RUN_TRIGGER_SOURCES: Readonly<Record<StackId, readonly StackId[]>> = {
-  foundation: [],
-  "data-plane": ["foundation"],
-  app: ["data-plane"],
-  cutover: [],
-};
-
 export interface DesiredWorkspaceVariable {
   readonly key: string;
   readonly purpose: string;
@@ -48,7 +32,7 @@ export interface DesiredWorkspaceVariable {
 }
 
 export interface DesiredWorkspace {
-  readonly stack: StackId;
+  readonly stack: string;
   readonly name: string;
   /** Names of the workspaces that may read this workspace's state. */
   readonly readers: readonly string[];
@@ -58,33 +42,48 @@ export interface DesiredWorkspace {
 }
 
 /**
- * Returns the desired workspaces, in the stacks' dependency order.
- * @param hasCaFile true if the environment's CA file exists, so that no stack needs to read another's state
+ * Returns the desired workspaces, in the stacks' deploy order. A stack of main.ts with a backend of its own gets none.
+ *
+ * - A workspace shares its state only with the stacks that refer to one of its values.
+ * - An apply queues a run of the stacks that depend on it, which then waits for confirmation. The cutover stack has no
+ *   trigger, so only an operator starts its runs.
  */
 export function desiredWorkspaces(
   env: Environment,
   { workspacePrefix }: Pick<HcpBackend, "workspacePrefix">,
-  hasCaFile = existsSync(env.nomad.caFile),
+  stacks: Readonly<Record<string, SynthesizedStack>>,
 ): DesiredWorkspace[] {
-  const nameOf = (stack: StackId): string => `${workspacePrefix}-${stack}`;
-  return STACK_IDS.map((stack) => ({
+  const nameOf = (stack: string): string => `${workspacePrefix}-${stack}`;
+  const ids = orderStacks(stacks).filter(
+    (stack) => !isOwnStack(stack) || usesEnvironmentBackend(env, stack, stacks[stack].terraform),
+  );
+  return ids.map((stack) => ({
     stack,
     name: nameOf(stack),
-    readers: (hasCaFile ? [] : STATE_READERS[stack]).map(nameOf),
-    triggeredBy: RUN_TRIGGER_SOURCES[stack].map(nameOf),
-    variables: desiredVariables(env, stack),
+    readers: ids.filter((other) => readsWorkspace(stacks[other].terraform, nameOf(stack))).map(nameOf),
+    triggeredBy: (stack === "cutover" ? [] : listDirectDependencies(stacks, stack))
+      .filter((source) => ids.includes(source))
+      .map(nameOf),
+    variables: desiredVariables(env, stack, stacks[stack].terraform),
   }));
+}
+
+function readsWorkspace({ data }: TerraformJson, workspace: string): boolean {
+  return Object.values(data?.terraform_remote_state ?? {}).some(
+    ({ config }) =>
+      (config as { readonly workspaces?: { readonly name?: string } } | undefined)?.workspaces?.name === workspace,
+  );
 }
 
 /**
  * Lists the credentials that a stack's providers read from environment variables in an HCP Terraform run. Each
  * workspace gets only its own, so the app stack runs without foundation's privileges.
  */
-function desiredVariables(env: Environment, stack: StackId): DesiredWorkspaceVariable[] {
+function desiredVariables(env: Environment, stack: string, terraform: TerraformJson): DesiredWorkspaceVariable[] {
   const one = (key: string, purpose: string): DesiredWorkspaceVariable => ({
     key,
     purpose,
-    from: [`HCP_${stack.toUpperCase().replace("-", "_")}_${key}`, ...(key === "NOMAD_TOKEN" ? [] : [key])],
+    from: [`HCP_${stack.toUpperCase().replaceAll("-", "_")}_${key}`, ...(key === "NOMAD_TOKEN" ? [] : [key])],
   });
   const consul = env.consul.aclsEnabled
     ? [one("CONSUL_HTTP_TOKEN", stack === "foundation" ? "writes ACL objects" : "writes the switches and ACL objects")]
@@ -102,10 +101,12 @@ function desiredVariables(env: Environment, stack: StackId): DesiredWorkspaceVar
         ...(env.vault ? [one("VAULT_TOKEN", "writes mounts, roles and policies")] : []),
         ...consul,
       ];
-    case "data-plane":
-    case "app":
-      return [one("NOMAD_TOKEN", "foundation's deployer-token")];
     case "cutover":
       return [one("NOMAD_TOKEN", "foundation's management-token: cutover writes ACL objects"), ...consul];
+    default: {
+      const token = chooseNomadToken(env, stack, terraform);
+      const why = token === "management-token" ? `: ${stack} has Nomad resources other than jobs and variables` : "";
+      return token ? [one("NOMAD_TOKEN", `foundation's ${token}${why}`)] : [];
+    }
   }
 }

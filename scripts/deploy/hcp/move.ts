@@ -10,7 +10,6 @@ import { parseJson } from "../../command/json";
 import { pluralize } from "../../command/format";
 import { HcpError, type HcpClient } from "../../systems/hcp";
 import { MOVED_STATE_SUFFIX, type UnmigratedLocalState } from "../../../constructs/state/former-states";
-import { STACK_IDS } from "../../../contracts/stacks";
 import { quoteIfNeeded } from "../../../contracts/shell";
 import { UserError } from "../../command/errors";
 
@@ -27,6 +26,8 @@ interface StateMigrationOptions {
   readonly client: Pick<HcpClient, "workspace" | "state" | "lock" | "unlock" | "uploadState">;
   readonly workspacePrefix: string;
   readonly states: readonly UnmigratedLocalState[];
+  /** The stacks whose workspaces an earlier run may have left locked. */
+  readonly stacks: readonly string[];
   /** The command that creates a missing workspace, for error messages. */
   readonly init: string;
   readonly say: (line: string) => void;
@@ -53,6 +54,7 @@ export async function migrateStatesToHcp({
   client,
   workspacePrefix,
   states,
+  stacks,
   init,
   say,
 }: StateMigrationOptions): Promise<void> {
@@ -79,7 +81,7 @@ export async function migrateStatesToHcp({
     renameSync(file, file + MOVED_STATE_SUFFIX);
     say(`${stack}: ${there ?? `${pluralize(state.resources.length, "resource")} moved to workspace ${workspace}`}`);
   }
-  for (const stack of STACK_IDS) {
+  for (const stack of stacks) {
     const workspace = `${workspacePrefix}-${stack}`;
     if ((await client.workspace(workspace))?.lockHolder !== "gvfx") continue;
     await releaseLock(workspace, client);

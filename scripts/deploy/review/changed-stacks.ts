@@ -4,14 +4,17 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { z } from "zod";
 import { matchesAnyBackend, type Backend } from "../../../constructs/state/initialization";
-import { STACK_IDS } from "../../../contracts/stacks";
+import { listStackIds } from "../../../constructs/state/output-folder";
 import { isRecord, parseJson } from "../../command/json";
-import type { TerraformJson } from "../../systems/terraform/manifest";
+import {
+  orderStacks,
+  readManifest,
+  type ListedStack,
+  type SynthesizedStack,
+  type TerraformJson,
+} from "../../systems/terraform/manifest";
 import { joinWithAnd } from "../preview/descriptions";
-
-const manifestSchema = z.object({ stacks: z.record(z.string(), z.object({ synthesizedStackPath: z.string() })) });
 
 /** Both versions of a stack's synthesized Terraform. A revision that lacks the stack has an empty one. */
 export interface ChangedStack {
@@ -22,21 +25,37 @@ export interface ChangedStack {
 
 /**
  * Returns the stacks whose synthesized output differs, in dependency order.
- * @param before the output folder of `cdktf synth` before the change
+ * @param before the output folder of `cdktf synth` before the change; without it, every stack is new
  * @param after the output folder after the change
  * @param others the state backends of other environments.
  * @default none
  * @throws Error if a folder lacks a stack, or contains another environment's stacks
  */
-export function findChangedStacks(before: string, after: string, others: readonly Backend[] = []): ChangedStack[] {
-  const [was, is] = [before, after].map((folder) => readStackConfigurations(folder, others));
-  return STACK_IDS.map((stack) => ({ stack, before: was.get(stack) ?? {}, after: is.get(stack) ?? {} })).filter(
-    (versions) =>
-      JSON.stringify(versions.before, omitCdktfMetadata) !== JSON.stringify(versions.after, omitCdktfMetadata),
-  );
+export function findChangedStacks(
+  before: string | undefined,
+  after: string,
+  others: readonly Backend[] = [],
+): ChangedStack[] {
+  return compareStacks(before, after, others).filter(isChanged);
 }
 
-function readStackConfigurations(folder: string, others: readonly Backend[]): Map<string, TerraformJson> {
+/** Like {@link findChangedStacks}, but also returns the unchanged stacks. */
+export function compareStacks(before: string | undefined, after: string, others: readonly Backend[]): ChangedStack[] {
+  const [was, is] = [before, after].map((folder) =>
+    folder === undefined ? new Map<string, SynthesizedStack>() : readStackConfigurations(folder, others),
+  );
+  return orderStacks(Object.fromEntries([...was, ...is])).map((stack) => ({
+    stack,
+    before: was.get(stack)?.terraform ?? {},
+    after: is.get(stack)?.terraform ?? {},
+  }));
+}
+
+export function isChanged({ before, after }: ChangedStack): boolean {
+  return JSON.stringify(before, omitCdktfMetadata) !== JSON.stringify(after, omitCdktfMetadata);
+}
+
+function readStackConfigurations(folder: string, others: readonly Backend[]): Map<string, SynthesizedStack> {
   const fix = `write them there first: CDKTF_OUTDIR=${folder} node scripts/synth.cjs, in a checkout of that revision`;
   const files = listStackFiles(folder);
   const missing = files.filter(({ file }) => !existsSync(file)).map(({ stack }) => stack);
@@ -46,7 +65,7 @@ function readStackConfigurations(folder: string, others: readonly Backend[]): Ma
       `${folder} holds only some of its stacks and lacks ${joinWithAnd(missing)}: its synth was refused or interrupted; ${fix}`,
     );
   return new Map(
-    files.map(({ stack, file }) => {
+    files.map(({ stack, file, dependencies }) => {
       const text = parseJson(readFileSync(file, "utf8"));
       if (!isRecord(text)) throw new Error(`${file} is not a synthesized stack; ${fix}`);
       const { backend, cloud } = isRecord(text.terraform) ? text.terraform : {};
@@ -55,27 +74,22 @@ function readStackConfigurations(folder: string, others: readonly Backend[]): Ma
         throw new Error(
           `${folder} holds the stacks of another environment, so all would appear changed; ${fix}, and with the same GVFX_ENV`,
         );
-      return [stack, text];
+      return [stack, { dependencies, terraform: text }];
     }),
   );
 }
 
 /**
- * Lists the stack files that the synth manifest names, which may be outside the folder. Without a manifest, assumes
- * stacks/<stack>/cdk.tf.json.
+ * Lists the stack files that the synth manifest names, which may be outside the folder. Without a manifest, expects the
+ * platform's stacks and takes any other in stacks/.
  */
-function listStackFiles(folder: string): { readonly stack: string; readonly file: string }[] {
-  const manifest = join(folder, "manifest.json");
-  const { stacks } = existsSync(manifest)
-    ? manifestSchema.parse(JSON.parse(readFileSync(manifest, "utf8")))
-    : {
-        stacks: Object.fromEntries(
-          STACK_IDS.map((stack) => [stack, { synthesizedStackPath: join("stacks", stack, "cdk.tf.json") }]),
-        ),
-      };
-  return Object.entries(stacks).map(([stack, { synthesizedStackPath }]) => ({
+function listStackFiles(folder: string): (ListedStack & { readonly stack: string })[] {
+  const manifest = readManifest(folder);
+  if (manifest) return Object.entries(manifest).map(([stack, listed]) => ({ stack, ...listed }));
+  return listStackIds(folder).map((stack) => ({
     stack,
-    file: join(folder, synthesizedStackPath),
+    dependencies: [],
+    file: join(folder, "stacks", stack, "cdk.tf.json"),
   }));
 }
 

@@ -4,22 +4,24 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { Command } from "commander";
-import { STACK_IDS } from "../../../contracts/stacks";
 import { otherEnvironmentsTerraformBackends } from "../../../environments/load";
 import { outputFolder } from "../../../environments/output";
 import { findPlaceholders, hasClusterPlaceholders } from "../../../environments/placeholders";
 import type { Environment } from "../../../environments/schema";
 import { allowInDryRun } from "../../command/write-guard";
 import { replaceFile } from "../../systems/replace-file";
+import type { StackPlanDescription } from "../diff/describe";
+import { mapAddressesToConstructPaths } from "../diff/planner";
 import { pullRequestCommentMarker, formatDiffComment } from "../diff/report";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
 import { parseList } from "../../command/options";
+import { REMOVED_STACK_ADVICE } from "../removed-stacks";
 import { parseStackNames } from "../stack-names";
 import { decodeTextBytes } from "../../../contracts/text-file";
 import { upsertPullRequestComment } from "../../systems/github";
 import { mergeDiffs, parseDiffJson, type DiffMergeOptions, type ParsedDiff } from "./merge";
-import { findChangedStacks, type ChangedStack } from "./changed-stacks";
+import { compareStacks, findChangedStacks, isChanged, type ChangedStack } from "./changed-stacks";
 import { describeConfigurationChanges } from "./configuration-changes";
 import {
   formatOfflineDiffComment,
@@ -31,6 +33,10 @@ import { declareExitCodes, EXIT_CODE } from "../../command/exit-codes";
 import { declareModes } from "../../command/modes";
 
 const DEFAULT_GITHUB_API_URL = "https://api.github.com";
+
+interface TouchedFlags {
+  readonly of?: string;
+}
 
 interface DiffFlags {
   readonly comment?: string;
@@ -52,14 +58,17 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
 
   declareModes(command.command("touched"), "reads")
     .description("print the stacks whose synthesized output differs, as a JSON list")
-    .argument("<before>", "synth output before the change")
+    .argument("[before]", "synth output before the change; without it, every stack is printed, in deploy order")
     .argument("[after]", "synth output after the change (default: the environment's)")
-    .option("--of <stacks>", "only these stacks, comma-separated", STACK_IDS.join(","))
+    .option("--of <stacks>", "only these stacks, comma-separated (default: all)")
     .action(
-      run(({ env: { name }, write }, before: string, after: string | undefined, { of }: { readonly of: string }) => {
-        const requestedStacks: readonly string[] = parseStackList(of);
-        const changed = readChangedStacks(name, before, after).map(({ stack }) => stack);
-        write(JSON.stringify(changed.filter((stack) => requestedStacks.includes(stack))));
+      run(({ env: { name }, write }, before: string | undefined, after: string | undefined, { of }: TouchedFlags) => {
+        const stacks = compareStacks(before, after ?? outputFolder(name), otherEnvironmentsTerraformBackends(name));
+        const known = Object.fromEntries(stacks.map(({ stack }) => [stack, { dependencies: [] }]));
+        const names = of === undefined ? undefined : parseStackList(of);
+        const requested = names?.length === 0 ? [] : parseStackNames(names ?? [], known);
+        const changed = stacks.filter(isChanged).map(({ stack }) => stack);
+        write(JSON.stringify(changed.filter((stack) => requested.includes(stack))));
       }),
     );
 
@@ -75,9 +84,13 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
       run(({ env, printResult }, before: string, after: string | undefined, { comment, revision }: DiffFlags) => {
         const diff: EnvironmentDiffWithoutPlan = {
           environment: env.name,
-          stacks: readChangedStacks(env.name, before, after).map((changed) => ({
+          stacks: findChangedStacks(
+            before,
+            after ?? outputFolder(env.name),
+            otherEnvironmentsTerraformBackends(env.name),
+          ).map((changed) => ({
             outcome: "planned",
-            ...describeConfigurationChanges(changed),
+            ...describeStackChanges(changed),
           })),
           guardrails: { held: 0 },
           offline: { example: hasClusterPlaceholders(findPlaceholders(env)) },
@@ -138,8 +151,19 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
   return command;
 }
 
-function readChangedStacks(environment: string, before: string, after = outputFolder(environment)): ChangedStack[] {
-  return findChangedStacks(before, after, otherEnvironmentsTerraformBackends(environment));
+/** Describes a changed stack. Terraform never runs for a removed one, so its resources are not destroyed. */
+function describeStackChanges(changed: ChangedStack): StackPlanDescription {
+  const description = describeConfigurationChanges(changed);
+  if (Object.keys(changed.after).length > 0) return description;
+  const resources = mapAddressesToConstructPaths({ terraform: changed.before, dependencies: [] });
+  const left = description.changes.filter(({ address }) => resources.has(address));
+  const words = ["it stays, but no stack manages it"];
+  return {
+    stack: changed.stack,
+    outputs: [],
+    changes: left.map(({ address, what }) => ({ address, what, action: "forget", words })),
+    notes: [`main.ts no longer declares this stack, but its resources stay. ${REMOVED_STACK_ADVICE}`],
+  };
 }
 
 interface Comment {
@@ -173,11 +197,7 @@ function composeComment(
   return { marker, text, isEmpty };
 }
 
-/**
- * Parses and validates stack names, given as a JSON list or comma-separated. An empty list means no stacks, not all.
- */
+/** Parses stack names, given as a JSON list or comma-separated. An empty list means no stacks, not all. */
 function parseStackList(text: string): string[] {
-  const names = text.trim().startsWith("[") ? (JSON.parse(text) as string[]) : parseList(text);
-  parseStackNames(names);
-  return names;
+  return text.trim().startsWith("[") ? (JSON.parse(text) as string[]) : parseList(text);
 }

@@ -3,9 +3,10 @@
  * effects.
  */
 import { z } from "zod";
-import { STACK_IDS } from "../../../contracts/stacks";
+import { isOwnStack } from "../../../contracts/stacks";
 import { diffSchema, type EnvironmentDiff, type StackPlanOutcome } from "../diff/report";
 import { parseJson } from "../../command/json";
+import { orderStacks } from "../../systems/terraform/manifest";
 import { offlineDiffSchema, type EnvironmentDiffWithoutPlan } from "./offline-report";
 
 /** A diff from a Terraform plan or, if `offline` is set, from comparing the synthesized stacks of two revisions. */
@@ -52,7 +53,12 @@ export function mergeDiffs(
     );
   const broken = diffs.find(({ guardrails }) => "broken" in guardrails);
   const outcomesByStack = new Map(diffs.flatMap(({ stacks }) => stacks.map((stack) => [stack.stack, stack] as const)));
-  const stacks = STACK_IDS.filter((stack) => outcomesByStack.has(stack) || expected.includes(stack)).map(
+  // No manifest is at hand, but each list is in deploy order.
+  const lists = [expected, ...diffs.map((diff) => diff.stacks.map(({ stack }) => stack))];
+  const graph = lists.flatMap((list) =>
+    list.map((stack, at) => [stack, { dependencies: list.slice(0, at).filter(isOwnStack) }] as const),
+  );
+  const stacks = orderStacks(Object.fromEntries(graph)).map(
     (stack): StackPlanOutcome =>
       outcomesByStack.get(stack) ?? { outcome: "failed", stack, problem: absent, refused: [] },
   );

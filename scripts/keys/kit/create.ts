@@ -11,7 +11,7 @@ import { run } from "../../systems/run";
 import { decryptWithAge, encryptWithAge, type EncryptionKey } from "./age";
 import { zipRecoveryKit, unzipRecoveryKit, type RecoveryKit } from "./archive";
 import { readCutoverStateForKit } from "./cutover";
-import { listStateFiles, parseTerraformState, readFilesForRecoveryKit } from "./files";
+import { listOwnStateFiles, listStateFiles, parseTerraformState, readFilesForRecoveryKit } from "./files";
 import { readSecrets } from "./secrets";
 
 /**
@@ -57,7 +57,8 @@ export async function collectRecoveryKitContents(connection: Connection, now: Da
 }
 
 function readCompleteFiles(env: Environment): Map<string, Buffer> {
-  const states = listStateFiles(env);
+  const [foundation] = listStateFiles(env);
+  const states = [...listStateFiles(env), ...listOwnStateFiles(env)];
   const lock = states.map((state) => join(dirname(state), `.${basename(state)}.lock.info`)).find(existsSync);
   if (lock)
     throw incompleteKitError(
@@ -65,9 +66,9 @@ function readCompleteFiles(env: Environment): Map<string, Buffer> {
       `wait for it. If no Terraform runs: deploy again, or remove ${lock}`,
     );
   const files = readFilesForRecoveryKit(env);
-  if (states.length > 0 && !files.has(states[0]))
+  if (foundation && !files.has(foundation))
     throw incompleteKitError(
-      `${states[0]} is missing or empty`,
+      `${foundation} is missing or empty`,
       "create the kit on the machine that deployed the platform",
     );
   const damaged = states.find((state) => files.has(state) && !parseTerraformState(files.get(state)!));

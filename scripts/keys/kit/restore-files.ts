@@ -1,6 +1,6 @@
 /** Restores a recovery kit's files to disk. Checks for conflicts with existing files before writing any. */
 import { existsSync, readFileSync } from "node:fs";
-import { basename, isAbsolute } from "node:path";
+import { basename, dirname, isAbsolute, join } from "node:path";
 import { ProblemError } from "../../../contracts/problem";
 import { errorMessage } from "../../command/format";
 import { replaceFile } from "../../systems/replace-file";
@@ -92,12 +92,22 @@ function describeUnusedFiles(kit: RecoveryKit, paths: readonly string[], environ
   }
   if (env.name !== kit.environment) return [];
   const used = listRecoveryKitPaths(env);
+  const foundation = [...kit.files.keys()].find((path) => basename(path) === "foundation.tfstate");
+  // Only a synth shows whether a state with a backend of its own is still used.
+  const hasOwnBackend = (path: string): boolean =>
+    isTerraformStatePath(path) && (!foundation || dirname(path) !== dirname(foundation));
   return paths
-    .filter((path) => !used.includes(path))
+    .filter((path) => !used.includes(path) && !hasOwnBackend(path))
     .map((path) => {
-      const moved = listStateFiles(env).find((state) => basename(state) === basename(path));
+      const moved = findStatePath(env, path);
       return `not in use ${path}: the environment ${moved ? `reads ${moved}; move it there` : "no longer names this path"}`;
     });
+}
+
+/** Returns where the environment's backend keeps a state of this name. Undefined for another file, or a remote backend. */
+function findStatePath(env: Environment, path: string): string | undefined {
+  const [foundation] = listStateFiles(env);
+  return foundation && isTerraformStatePath(path) ? join(dirname(foundation), basename(path)) : undefined;
 }
 
 function compareWithDisk(path: string, content: Buffer): "absent" | "same" | { readonly differs: string } {
@@ -117,7 +127,8 @@ function compareWithDisk(path: string, content: Buffer): "absent" | "same" | { r
 function requirePathInEnvironment(path: string, environment: () => Environment): void {
   let why = "the environment does not name it";
   try {
-    if (listRecoveryKitPaths(environment()).includes(path)) return;
+    const env = environment();
+    if (listRecoveryKitPaths(env).includes(path) || findStatePath(env, path) === path) return;
   } catch (error) {
     why = `the environment cannot be loaded (${(error as Error).message.split("\n")[0]})`;
   }

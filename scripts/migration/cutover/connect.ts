@@ -3,7 +3,6 @@ import { hostname, userInfo } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../../contracts/kv";
-import { STACK_IDS } from "../../../contracts/stacks";
 import { Duration } from "../../../contracts/units";
 import { isProcessAlive } from "../../procedure/process-identity";
 import { ConsulCluster } from "../../systems/consul/cluster";
@@ -50,7 +49,7 @@ import { listExchangeHosts, lookUpPublicAddress } from "./adapters/exchange";
 import { readGuardianLedgerEntries } from "./adapters/guardian-entries";
 import { createLegacyProcessControl } from "./adapters/legacy";
 import { listWorkerProcessesOnMachines, type WorkerMachine } from "./adapters/machines";
-import { createStackChangeDetector, checkStacksForChanges } from "./adapters/plans";
+import { createStackChangeDetector, listStacksToCheck, checkStacksForChanges } from "./adapters/plans";
 import { Terraform } from "../../systems/terraform/terraform";
 import { runPreflightChecks } from "./adapters/preflight";
 import { listGatewayCheckUrls, countLegacyAndNomadResponses } from "./adapters/traffic";
@@ -217,7 +216,7 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
     },
     plans: (stepSignal) =>
       checkStacksForChanges({
-        stacks: STACK_IDS,
+        stacks: listStacksToCheck(env),
         hasChanges: createStackChangeDetector(env, new Terraform(env)),
         signal: stepSignal,
       }),

@@ -6,9 +6,10 @@ import { allowInDryRun } from "../../command/write-guard";
 import { readDockerContextVariables } from "../docker-context";
 import { replaceFile } from "../replace-file";
 import { readHeadscaleApiKey, readLabEndpointsAndCredentials } from "./credentials";
+import { chooseNomadTokenForLocalState } from "../terraform/nomad-role";
 import { readStackOutputs } from "../terraform/state-outputs";
 
-/** Provider cache shared by all five stacks, used unless a mirror is configured. */
+/** Provider cache shared by all stacks, used unless a mirror is configured. */
 const PLUGIN_CACHE = ".gvfx/terraform-plugins";
 
 /**
@@ -52,10 +53,9 @@ export function readLabProviderCredentials(env: Environment, stack: string): Rec
   };
   if (stack === "foundation")
     return { ...existing, ...(env.tailnet.enabled ? { TAILSCALE_API_KEY: readHeadscaleApiKey() } : {}) };
-  if (!nomad) return existing;
-  // The cutover stack writes ACLs, so it needs Nomad's management token. The other stacks use the deployer token.
-  const deployer = readStackOutputs(env, "foundation")?.["deployer-token"]?.value;
-  return { ...existing, NOMAD_TOKEN: stack === "cutover" ? nomad.token : String(deployer) };
+  const output = nomad && chooseNomadTokenForLocalState(env, stack);
+  if (!output) return existing;
+  return { ...existing, NOMAD_TOKEN: String(readStackOutputs(env, "foundation")?.[output]?.value) };
 }
 
 /** Writes a CA certificate for programs that require a file, and returns its path. */

@@ -1,5 +1,9 @@
 /** Terraform's credentials for planning or deploying a stack. */
+import { isOwnStack } from "../../../contracts/stacks";
+import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
+import { readStackConfiguration } from "../terraform/manifest";
+import { chooseNomadTokenForLocalState } from "../terraform/nomad-role";
 import { buildHcpTokenVariables } from "../terraform/token";
 import { requireUsableConsulAddress, resolveNomadAddresses, resolveVaultAddress } from "./addresses";
 import { readLocalStackOutput } from "./local-state";
@@ -7,20 +11,13 @@ import { readLocalStackOutput } from "./local-state";
 /** Environment variables to add to a child process; undefined unsets an inherited one. */
 type ChildProcessEnvOverrides = Readonly<Record<string, string | undefined>>;
 
-/** For each stack, the foundation output that holds the Nomad token to deploy it with. */
-const DEPLOY_TOKEN_OUTPUTS: Readonly<Record<string, string>> = {
-  "data-plane": "deployer-token",
-  app: "deployer-token",
-  cutover: "management-token",
-};
+const BASE_TERRAFORM_VARIABLES: ChildProcessEnvOverrides = { CHECKPOINT_DISABLE: "1", TF_IN_AUTOMATION: "1" };
 
 /**
- * Base environment for Terraform. Unsets the Nomad connection variables used by other gvfx commands: they would
- * override the stack's provider settings, and NOMAD_CACERT conflicts with its CA ("ca_pem conflicts with ca_file").
+ * Unsets the Nomad connection variables used by other gvfx commands: they would override the platform's provider
+ * settings, and NOMAD_CACERT conflicts with its CA ("ca_pem conflicts with ca_file").
  */
-const BASE_TERRAFORM_VARIABLES: ChildProcessEnvOverrides = {
-  CHECKPOINT_DISABLE: "1",
-  TF_IN_AUTOMATION: "1",
+const WITHOUT_NOMAD_CONNECTION: ChildProcessEnvOverrides = {
   NOMAD_ADDR: undefined,
   NOMAD_CACERT: undefined,
   NOMAD_CAPATH: undefined,
@@ -38,13 +35,20 @@ export function buildOperatorTerraformEnv(env: Environment, stack: string): Chil
   if (stack === "foundation" && env.vault) resolveVaultAddress(env.vault, process.env);
   return {
     ...BASE_TERRAFORM_VARIABLES,
+    ...(isOwnStack(stack) && !hasProviderCa(env, stack) ? {} : WITHOUT_NOMAD_CONNECTION),
     ...nomadToken(env, stack),
     ...(env.backend.kind === "hcp" ? buildHcpTokenVariables(env.backend.hostname, process.env) : {}),
   };
 }
 
+/** Returns whether a stack gives its Nomad provider a CA. A provider without one may rely on the shell's variables. */
+function hasProviderCa(env: Environment, stack: string): boolean {
+  const providers = [readStackConfiguration(outputFolder(env.name), stack)?.provider?.nomad ?? []].flat();
+  return providers.some((provider) => Object.hasOwn(provider, "ca_pem"));
+}
+
 function nomadToken(env: Environment, stack: string): ChildProcessEnvOverrides {
-  if (process.env.NOMAD_TOKEN || !(stack in DEPLOY_TOKEN_OUTPUTS)) return {};
-  const token = readLocalStackOutput(env, "foundation", DEPLOY_TOKEN_OUTPUTS[stack]);
+  const output = process.env.NOMAD_TOKEN ? undefined : chooseNomadTokenForLocalState(env, stack);
+  const token = output && readLocalStackOutput(env, "foundation", output);
   return token ? { NOMAD_TOKEN: token } : {};
 }

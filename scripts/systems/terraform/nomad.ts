@@ -9,6 +9,18 @@ import { readStackOutputs } from "./state-outputs";
 import { NomadApi } from "../nomad/api";
 import { RunFailed } from "../run";
 
+/** Returns advice if Terraform's output shows that Nomad's ACLs refused the token, and otherwise an empty string. */
+export function explainNomadRefusal(stack: string, output: string): string {
+  if (stack === "foundation" || !/\b403\s+\(Permission\s+denied\)/.test(output) || !/\bnomad_\w+\./.test(output))
+    return "";
+  return (
+    "\nNomad refused the token. The deployer's covers jobs in the platform's namespace, and the variables that main.ts " +
+    "declared when foundation was last deployed. The reader's covers only those of data-plane and app.\n" +
+    "Fix: for a new variable, first run: gvfx deploy foundation. For a removed one, or any other Nomad resource, " +
+    "use foundation's management-token. With local states and without NOMAD_TOKEN, gvfx chooses the token itself"
+  );
+}
+
 const STATE_NOT_PERSISTED = "Error: Failed to persist state to backend";
 
 /**
@@ -55,6 +67,8 @@ export async function explainApplyError(
       `The apply stopped, but the state of ${stack} was recovered, with every change that it made.\nFix: free disk space, and repeat this command`;
     return new Error(`${error.message.split(STATE_NOT_PERSISTED)[0].trimEnd()}\n${outcome}`, { cause: error });
   }
+  const refusal = explainNomadRefusal(stack, error.transcript);
+  if (refusal) return new Error(error.message + refusal, { cause: error });
   const jobs = parseFailedJobs(error.transcript);
   const nomad = jobs.length > 0 ? connectToNomadWithDeployToken(env, stack) : undefined;
   if (!nomad) return error;

@@ -39,14 +39,18 @@ export function buildReplaceAndTargetArguments({ replace = [], targets = [] }: A
 export const PLAN_HAS_CHANGES_STATUS = 2;
 
 /**
- * Calls `init` if the executable, providers or backend have changed since the last time. The executable matters because
+ * Calls `init` if the executable, providers, modules or backend have changed since the last time. The executable matters because
  * OpenTofu locks different providers than Terraform.
  * @param folder the stack's folder
  */
 export async function ensureInitialized(folder: string, init: () => Promise<unknown>): Promise<void> {
-  const { terraform } = JSON.parse(readFileSync(join(folder, "cdk.tf.json"), "utf8")) as { terraform: unknown };
+  const { terraform, module = {} } = JSON.parse(readFileSync(join(folder, "cdk.tf.json"), "utf8")) as {
+    readonly terraform: unknown;
+    readonly module?: Readonly<Record<string, { readonly source: unknown; readonly version?: unknown }>>;
+  };
+  const modules = Object.entries(module).map(([name, { source, version }]) => [name, source, version]);
   const wanted = createHash("sha256")
-    .update(JSON.stringify([terraformBinary(), terraform]))
+    .update(JSON.stringify([terraformBinary(), terraform, ...modules]))
     .digest("hex");
   const marker = initMarkerPath(folder);
   if (existsSync(marker) && readFileSync(marker, "utf8") === wanted) return;

@@ -11,7 +11,6 @@ import { makeStatesPrivate } from "../../../constructs/state/privacy";
 import { overrideShellSettings } from "../../../constructs/state/shell-settings";
 import { requireNoStrayFiles } from "../../../constructs/state/stack-guard";
 import { ProblemError } from "../../../contracts/problem";
-import type { STACK_IDS } from "../../../contracts/stacks";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { terraformBinary } from "./binary";
@@ -28,6 +27,7 @@ import { allowInDryRun } from "../../command/write-guard";
 import { buildNoProxyEnv } from "../proxy";
 import { replaceFile } from "../replace-file";
 import { run, RunFailed, type RunResult, type RunOptions } from "../run";
+import { findLocalStateFile } from "./local-states";
 import { pruneLogsAndGetNewLogPath } from "./log-files";
 import { readSynthesizedStacks, type TerraformJson } from "./manifest";
 import { explainApplyError } from "./nomad";
@@ -47,9 +47,8 @@ import { runSupervised, type Supervision } from "./supervised-run";
 import { synthesizeCached, type SynthResult } from "./synth-cache";
 import { buildTerraformCredentialEnv } from "../connect";
 
-export type StackId = (typeof STACK_IDS)[number];
-/** A platform stack, or the extra "lab" stack that creates a lab's machines. */
-export type PlatformOrLabStackId = StackId | "lab";
+/** The id of a stack in the manifest: one of the platform's, the lab's, or one that main.ts declares. */
+export type StackId = string;
 
 /** Makes Terraform wait for the state lock, which an interrupted run holds until its providers have stopped. */
 const LOCK_TIMEOUT_FLAG = "-lock-timeout=3m";
@@ -66,6 +65,8 @@ interface PlanOptions extends TerraformSummaryCallbacks {
   readonly refresh?: boolean;
   /** The configuration that the plan must have. @default that of {@link Terraform.synthesize}, if it was called */
   readonly synthesized?: TerraformJson;
+  /** Addresses of the only resources to plan, along with their dependencies. @default all */
+  readonly targets?: readonly string[];
 }
 
 /** Options of an apply or destroy. `onLine` receives Terraform's full output; `say` and `notify` get a summary. */
@@ -104,12 +105,12 @@ export class Terraform {
     this.gvfx = gvfxInvocation(env.name);
   }
 
-  folder(stack: PlatformOrLabStackId): string {
+  folder(stack: StackId): string {
     return join(outputFolder(this.env.name), "stacks", stack);
   }
 
   /** Returns the command line that runs Terraform in a stack's folder, for messages. */
-  commandIn(stack: PlatformOrLabStackId): string {
+  commandIn(stack: StackId): string {
     return sh`${terraformBinary()} -chdir=${this.folder(stack)}`;
   }
 
@@ -118,19 +119,19 @@ export class Terraform {
     this.synthesized = (await synthesizeCached(this.env)).stacks;
   }
 
-  private configuration(stack: PlatformOrLabStackId): TerraformJson {
+  private configuration(stack: StackId): TerraformJson {
     return (this.synthesized ?? readSynthesizedStacks(outputFolder(this.env.name)))[stack].terraform;
   }
 
   /** Returns a hash of a stack's synthesized configuration. */
-  configurationDigest(stack: PlatformOrLabStackId): string {
+  configurationDigest(stack: StackId): string {
     return createHash("sha256")
       .update(JSON.stringify(this.configuration(stack)))
       .digest("hex");
   }
 
   /** Returns the Terraform addresses of a stack's resources whose cdktf construct path matches `path`. */
-  addresses(stack: PlatformOrLabStackId, path: RegExp): readonly string[] {
+  addresses(stack: StackId, path: RegExp): readonly string[] {
     return Object.entries(this.configuration(stack).resource ?? {})
       .flatMap(([type, blocks]) =>
         Object.entries(blocks).flatMap(([name, block]) =>
@@ -141,20 +142,17 @@ export class Terraform {
   }
 
   /** Runs `terraform init` for a stack, unless it is already initialized with the same providers. */
-  async init(stack: PlatformOrLabStackId, output: TerraformSummaryCallbacks = {}): Promise<void> {
+  async init(stack: StackId, output: TerraformSummaryCallbacks = {}): Promise<void> {
     this.requireState(stack);
     await this.prepare(stack, output);
   }
 
-  private requireState(stack: PlatformOrLabStackId): void {
+  private requireState(stack: StackId): void {
     const missing = findMissingState(this.env, stack);
     if (missing) throw missing;
   }
 
-  private async prepare(
-    stack: PlatformOrLabStackId,
-    { say = showNotice, notify }: TerraformSummaryCallbacks,
-  ): Promise<void> {
+  private async prepare(stack: StackId, { say = showNotice, notify }: TerraformSummaryCallbacks): Promise<void> {
     requireExistingState(this.env, stack);
     requireNoStrayFiles(this.folder(stack));
     // If the stack's state was missing during synthesis, the synthesized stack makes `terraform plan` fail. Remove that
@@ -167,13 +165,13 @@ export class Terraform {
   }
 
   /** Runs a read-only command. Its output is not logged: it may hold secrets. */
-  async runReadOnly(stack: PlatformOrLabStackId, args: readonly ["show" | "output", ...string[]]): Promise<RunResult> {
+  async runReadOnly(stack: StackId, args: readonly ["show" | "output", ...string[]]): Promise<RunResult> {
     await this.init(stack);
     return this.terraform(stack, args, {});
   }
 
   /** Whether a deploy would change anything. */
-  hasChanges(stack: PlatformOrLabStackId): Promise<boolean> {
+  hasChanges(stack: StackId): Promise<boolean> {
     return planConfiguration(this.folder(stack), this.synthesized?.[stack].terraform, async () => {
       await this.init(stack);
       const { status } = await this.terraform(stack, PLAN_ARGUMENTS, { accept: [0, PLAN_HAS_CHANGES_STATUS] });
@@ -186,15 +184,19 @@ export class Terraform {
    * @returns the plan as printed by `terraform show -json`; undefined if there are no changes
    */
   plan(
-    stack: PlatformOrLabStackId,
+    stack: StackId,
     file: string,
-    { refresh = true, synthesized = this.synthesized?.[stack].terraform, ...output }: PlanOptions = {},
+    { refresh = true, synthesized = this.synthesized?.[stack].terraform, targets, ...output }: PlanOptions = {},
   ): Promise<unknown> {
     // Never log `terraform show -json`, which prints sensitive values.
     const terraform: TerraformRunner = (args, accept) =>
       args[0] === "plan" ? this.runLogged(stack, args, { accept, ...output }) : this.terraform(stack, args, { accept });
     return this.withPrivatePlanFile(stack, async (own) => {
-      const save = (): Promise<unknown> => savePlan(terraform, own, refresh ? [] : ["-refresh=false"]);
+      const save = (): Promise<unknown> =>
+        savePlan(terraform, own, [
+          ...(refresh ? [] : ["-refresh=false"]),
+          ...buildReplaceAndTargetArguments({ targets }),
+        ]);
       const plan = await planConfiguration(this.folder(stack), synthesized, async () => {
         await this.init(stack, output);
         // If planning fails, an earlier plan must not pass for its result.
@@ -211,7 +213,7 @@ export class Terraform {
   }
 
   /** Returns a saved plan as printed by `terraform show -json`, for {@link applyPlan}. */
-  show(stack: PlatformOrLabStackId, file: string): Promise<unknown> {
+  show(stack: StackId, file: string): Promise<unknown> {
     return this.withPrivatePlanFile(stack, async (own) => {
       const content = readFileSync(file);
       allowInDryRun("temporary", () => replaceFile(own, content, { secret: true }));
@@ -225,7 +227,7 @@ export class Terraform {
    * Applies the plan that {@link plan} or {@link show} last returned for `file`, whatever the file or the stack's
    * folder holds by now. Terraform refuses the plan if the state has changed since.
    */
-  async applyPlan(stack: PlatformOrLabStackId, file: string, options: ChangeOptions = {}): Promise<void> {
+  async applyPlan(stack: StackId, file: string, options: ChangeOptions = {}): Promise<void> {
     const content = this.seenPlans.get(planKey(stack, file));
     if (!content) throw new Error(`${file} was neither planned nor shown for ${stack}, so it was not applied`);
     this.requireState(stack);
@@ -240,7 +242,7 @@ export class Terraform {
    * configuration of {@link synthesize}. If that was not called, it may change only the resources in `replace`.
    * @throws ProblemError "stack-resynthesized" or "unexpected-changes", before any change
    */
-  async apply(stack: PlatformOrLabStackId, options: ApplyOptions & Pick<RunOptions, "onLine"> = {}): Promise<void> {
+  async apply(stack: StackId, options: ApplyOptions & Pick<RunOptions, "onLine"> = {}): Promise<void> {
     const synthesized = this.synthesized?.[stack].terraform;
     // Plan and apply to the end despite an interrupt: stopping could leave a replaced resource destroyed but not yet
     // recreated.
@@ -258,11 +260,7 @@ export class Terraform {
     );
   }
 
-  private async requireOnlyReplacements(
-    stack: PlatformOrLabStackId,
-    file: string,
-    replace: readonly string[],
-  ): Promise<void> {
+  private async requireOnlyReplacements(stack: StackId, file: string, replace: readonly string[]): Promise<void> {
     const { output } = await this.terraform(stack, ["show", "-json", file], { ownGroup: true });
     const addresses = changesSchema
       .parse(JSON.parse(output))
@@ -280,7 +278,7 @@ export class Terraform {
 
   /** Saves a plan once no other run holds the state lock, and returns whether it has changes. */
   private async planUnderLock(
-    stack: PlatformOrLabStackId,
+    stack: StackId,
     file: string,
     args: readonly string[],
     options: ChangeOptions & { readonly finish?: boolean },
@@ -299,12 +297,12 @@ export class Terraform {
   }
 
   /** Calls `use` with the absolute path for a plan file that no other command reads or writes. */
-  private withPrivatePlanFile<T>(stack: PlatformOrLabStackId, use: (file: string) => Promise<T>): Promise<T> {
+  private withPrivatePlanFile<T>(stack: StackId, use: (file: string) => Promise<T>): Promise<T> {
     return withTemporaryPlanFolder(this.env, (folder) => use(resolve(planFilePath(folder, stack))));
   }
 
   /** Runs `terraform untaint`, so the next apply keeps a resource whose creation failed instead of replacing it. */
-  async untaint(stack: PlatformOrLabStackId, address: string): Promise<void> {
+  async untaint(stack: StackId, address: string): Promise<void> {
     await this.init(stack);
     await this.change(stack, ["untaint", "-no-color", "-ignore-remote-version", LOCK_TIMEOUT_FLAG, address], {
       finish: true,
@@ -312,7 +310,7 @@ export class Terraform {
   }
 
   /** Applies a destroy plan, which can only delete what the state lists. */
-  async destroy(stack: PlatformOrLabStackId, say?: (line: string) => void): Promise<void> {
+  async destroy(stack: StackId, say?: (line: string) => void): Promise<void> {
     // Skip the check for a missing Terraform state: destroying an empty state is harmless, and normal on a second run.
     await this.prepare(stack, { say });
     if (stack === "foundation") await this.forgetDeviceTags(say);
@@ -333,12 +331,12 @@ export class Terraform {
   }
 
   /** Returns the resource addresses in a stack's state; empty before the first deploy. */
-  async deployed(stack: PlatformOrLabStackId): Promise<readonly string[]> {
+  async deployed(stack: StackId): Promise<readonly string[]> {
     await this.init(stack);
     return this.listState(stack);
   }
 
-  private async listState(stack: PlatformOrLabStackId): Promise<readonly string[]> {
+  private async listState(stack: StackId): Promise<readonly string[]> {
     try {
       return (await this.terraform(stack, ["state", "list"], {})).output.split("\n").filter((line) => line !== "");
     } catch (error) {
@@ -348,7 +346,7 @@ export class Terraform {
   }
 
   /** Returns a deployed stack's string outputs, including sensitive ones. */
-  async outputs(stack: PlatformOrLabStackId): Promise<Readonly<Record<string, string>>> {
+  async outputs(stack: StackId): Promise<Readonly<Record<string, string>>> {
     const outputs = outputsSchema.parse(JSON.parse((await this.runReadOnly(stack, ["output", "-json"])).output));
     return Object.fromEntries(
       Object.entries(outputs).flatMap(([name, { value }]) => (typeof value === "string" ? [[name, value]] : [])),
@@ -364,7 +362,7 @@ export class Terraform {
    * @default false
    */
   private change(
-    stack: PlatformOrLabStackId,
+    stack: StackId,
     args: readonly string[],
     { finish = false, ...options }: ChangeOptions & Pick<RunOptions, "accept"> & { readonly finish?: boolean },
   ): Promise<RunResult> {
@@ -372,9 +370,8 @@ export class Terraform {
       const signal = finish ? undefined : (options.signal ?? interrupt);
       if (signal?.aborted) throw new CommandInterrupted(`interrupted before ${stack} was changed`);
       const began = Date.now();
-      const { backend } = this.env;
       const supervision = {
-        state: backend.kind === "local" ? join(backend.folder, `${stack}.tfstate`) : undefined,
+        state: findLocalStateFile(this.env, stack),
         finish,
         notify: options.notify ?? options.say ?? showNotice,
       };
@@ -401,7 +398,7 @@ export class Terraform {
 
   /** Runs Terraform with its full output in a log file, and reports a summary of it. */
   private async runLogged(
-    stack: PlatformOrLabStackId,
+    stack: StackId,
     args: readonly string[],
     { say, notify, onLine, ...options }: ChangeOptions & Pick<LaunchOptions, "accept" | "supervision">,
   ): Promise<RunResult> {
@@ -430,7 +427,7 @@ export class Terraform {
    * @param onWait receives the reason for which a run waits in HCP Terraform
    */
   private terraform(
-    stack: PlatformOrLabStackId,
+    stack: StackId,
     args: readonly string[],
     { onLine, supervision, ...options }: LaunchOptions,
     onWait: (line: string) => void = showNotice,

@@ -1,7 +1,13 @@
 /**
  * The preview's model of each stack: the resources that it creates, and the values that it reads from earlier stacks.
  */
-import type { SynthesizedStack, TerraformBlocks, TerraformJson } from "../../../systems/terraform/manifest";
+import {
+  listDirectDependencies,
+  orderStacks,
+  type SynthesizedStack,
+  type TerraformBlocks,
+  type TerraformJson,
+} from "../../../systems/terraform/manifest";
 
 export interface StackModel {
   readonly id: string;
@@ -36,12 +42,12 @@ export interface CrossStackReference {
 
 /** Returns a model of each stack, in deploy order. */
 export function buildStackModels(stacks: Readonly<Record<string, SynthesizedStack>>): StackModel[] {
-  return deployOrder(stacks).map((id) => {
+  return orderStacks(stacks).map((id) => {
     const { terraform } = stacks[id];
     const resources = listNamedBlocks(terraform.resource);
     return {
       id,
-      after: directDependencies(id, stacks),
+      after: listDirectDependencies(stacks, id),
       resources: resources.length,
       kept: resources.filter(({ block }) => block.lifecycle?.prevent_destroy === true).length,
       constructs: constructModels(id, resources),
@@ -68,24 +74,6 @@ function listNamedBlocks(byType: TerraformBlocks = {}): NamedBlock[] {
   return Object.entries(byType).flatMap(([type, named]) =>
     Object.entries(named).map(([name, block]) => ({ type, name, block })),
   );
-}
-
-function deployOrder(stacks: Readonly<Record<string, SynthesizedStack>>): string[] {
-  const order: string[] = [];
-  const add = (id: string): void => {
-    if (order.includes(id)) return;
-    stacks[id].dependencies.forEach(add);
-    order.push(id);
-  };
-  Object.keys(stacks).sort().forEach(add);
-  return order;
-}
-
-/** Returns a stack's dependencies, without those that are already implied transitively. */
-function directDependencies(id: string, stacks: Readonly<Record<string, SynthesizedStack>>): string[] {
-  const before = (stack: string): string[] => stacks[stack].dependencies.flatMap((other) => [other, ...before(other)]);
-  const own = stacks[id].dependencies;
-  return own.filter((dependency) => !own.some((other) => before(other).includes(dependency)));
 }
 
 function constructModels(stack: string, resources: readonly NamedBlock[]): ConstructModel[] {

@@ -1,21 +1,30 @@
 /** Runs `terraform plan` on each stack to find undeployed changes. */
+import { isOwnStack, STACK_IDS } from "../../../../contracts/stacks";
+import { outputFolder } from "../../../../environments/output";
 import type { Environment } from "../../../../environments/schema";
 import { RunFailed } from "../../../systems/run";
+import { orderStacks, readManifest } from "../../../systems/terraform/manifest";
 import { synthesizeInChildProcess } from "../../../systems/terraform/synth-process";
-import type { StackId, Terraform } from "../../../systems/terraform/terraform";
+import type { Terraform } from "../../../systems/terraform/terraform";
 import type { CutoverClients } from "../clients";
 
 type StackPlanResults = Awaited<ReturnType<CutoverClients["plans"]>>;
 
 interface StackChangeCheckOptions {
   /** Stack ids, in dependency order. */
-  readonly stacks: readonly string[];
+  readonly stacks: Iterable<string>;
   /**
    * Returns whether deploying a stack would change anything.
    * @throws Error if planning fails
    */
   readonly hasChanges: (stack: string) => Promise<boolean>;
   readonly signal: AbortSignal;
+}
+
+/** Yields the platform's stacks, and then those of main.ts, which the synth for the first plan has listed by then. */
+export function* listStacksToCheck({ name }: Environment): Generator<string> {
+  yield* STACK_IDS;
+  yield* orderStacks(readManifest(outputFolder(name)) ?? {}).filter(isOwnStack);
 }
 
 /** Plans every stack, continuing after a failure, so that all pending changes are reported together. */
@@ -62,6 +71,6 @@ export function createStackChangeDetector(
   return async (stack) => {
     // In a child process, because a synth would keep this one from renewing its locks.
     await (synthesized ??= synthesizeInChildProcess(environment));
-    return terraform.hasChanges(stack as StackId);
+    return terraform.hasChanges(stack);
   };
 }
