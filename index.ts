@@ -1,4 +1,5 @@
 /** The package's root export: everything that a main.ts needs. */
+export { HclJob, type HclJobProps } from "./constructs/nomad/hcl-job";
 export { production, staging } from "./environments/example";
 export { loadEnvironment } from "./environments/load";
 export type { Environment, EnvironmentFile } from "./environments/schema";

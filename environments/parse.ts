@@ -1,6 +1,7 @@
 /** Validates the content of an environment file into a typed environment, and reports all errors at once. */
 import * as z from "zod";
 import { findSimilarName } from "../contracts/similar-name";
+import { withPatchedSettings } from "./patched-settings";
 import { addFormerNames, replaceFormerFieldNames } from "./renamed-fields";
 import { environmentSchema, type Environment, type EnvironmentFile } from "./schema";
 import { runCrossChecks } from "./schema/cross-checks";
@@ -48,9 +49,10 @@ export function parseEnvironment(name: string, file: unknown): Environment {
   );
   const structural = (own.length > 0 ? own : issues).flatMap((issue) => issueToFindings(issue, input));
   const invalidSections = new Set<string>();
-  const sections = result.success ? result.data : parseValidSections(input, invalidSections);
+  const parsed = result.success ? withPatchedSettings(result.data) : undefined;
+  const sections = parsed ?? parseValidSections(input, invalidSections);
   const findings = [...structural, ...runCrossChecks(sections, invalidSections)];
-  if (result.success && findings.length === 0) return recordOmittedVersions(addFormerNames(result.data), file);
+  if (parsed && findings.length === 0) return recordOmittedVersions(addFormerNames(parsed), file);
   throw new EnvironmentError(name, findings);
 }
 

@@ -2,6 +2,7 @@
 import { Annotations, type App, type TerraformStack } from "cdktf";
 import { Guardrails } from "../constructs/guardrails/guardrails";
 import { requireSecretsDelivered } from "../constructs/jobs/secret-delivery";
+import { connectEnvironment } from "../constructs/nomad/environment-jobs";
 import { recordImageVersions } from "../constructs/nomad/image-versions";
 import { listJobSpecs } from "../constructs/nomad/job";
 import { adoptOwnStacks } from "../constructs/state/own-stacks";
@@ -72,7 +73,9 @@ export function declareStacks(
         "so it cannot be deployed. Fix: run gvfx init, or replace them; npm start lists them",
     );
 
+  connectEnvironment(application, environment);
   Guardrails.on(app, {
+    environment,
     protect: environment.protect,
     secrets: buildSecretCatalog(environment),
     pairsOverridden: environment.markets.bingxOverride !== undefined,

@@ -49,9 +49,11 @@ const TOKEN_DESCRIPTIONS = {
 
 export class ConsulAgentTokens extends Construct {
   private readonly tokens: ReadonlyMap<string, NodeTokens>;
+  private readonly appNodes: readonly string[];
 
   constructor(scope: Construct, id: string, props: ConsulAgentTokensProps) {
     super(scope, id);
+    this.appNodes = props.appNodes;
     const nodes = [...props.appNodes, props.witness];
     this.tokens = new Map(
       nodes.map((node) => [
@@ -84,6 +86,14 @@ export class ConsulAgentTokens extends Construct {
         `there are no Consul tokens for node "${node}": its agents could not register; use one of ${[...this.tokens.keys()].join(", ")}`,
       );
     return tokens;
+  }
+
+  /** Adds rules to the tokens of the Nomad clients, which deregister the services of stopped allocations. */
+  grantToNomadClients(rules: ConsulRules): void {
+    for (const node of this.appNodes) {
+      const policy = this.node.findChild(`${node}-nomad-policy`) as AclPolicy;
+      policy.rules = `${policy.rulesInput}${consulPolicyText(rules)}`;
+    }
   }
 
   private createToken(node: string, holder: keyof NodeTokens, rules: ConsulRules): string {

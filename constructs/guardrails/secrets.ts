@@ -44,6 +44,12 @@ export function detectSecrets(text: string): string[] {
   return SECRET_DETECTORS.filter(([, pattern]) => pattern.test(text)).map(([what]) => what);
 }
 
+/** Values that switch a feature, as in ALLOW_EMPTY_PASSWORD. */
+const SWITCH = /^"?(yes|no|true|false|0|1)"?$/i;
+
+const isSecret = (key: string, value: string, keys: ReadonlySet<string>): boolean =>
+  keys.has(key) || (SECRET_LIKE_NAME_PATTERN.test(key) && !SWITCH.test(value));
+
 /** Returns the names of the secret environment variables that a value's strings assign, as in `API_TOKEN=plain`. */
 function findAssignedSecretKeys(value: unknown, keys: ReadonlySet<string>): string[] {
   return collectNestedStrings(value)
@@ -55,7 +61,7 @@ function findAssignedSecretKeys(value: unknown, keys: ReadonlySet<string>): stri
 /** Returns the names of the secret environment variables that are keys of a map, or are assigned inside its values. */
 function findSecretKeysInMap(map: unknown, keys: ReadonlySet<string>): string[] {
   return [
-    ...Object.keys(map ?? {}).filter((key) => keys.has(key) || SECRET_LIKE_NAME_PATTERN.test(key)),
+    ...Object.entries(map ?? {}).flatMap(([key, value]) => (isSecret(key, String(value), keys) ? [key] : [])),
     ...findAssignedSecretKeys(Object.values(map ?? {}), keys),
   ];
 }
@@ -65,8 +71,8 @@ function findLiteralSecretKeys(
   { Envvars, EmbeddedTmpl = "" }: UnvalidatedTemplate,
   keys: ReadonlySet<string>,
 ): string[] {
-  const literals = Envvars ? [...EmbeddedTmpl.matchAll(/^[ \t]*(?:export )?(\w+)[ \t]*=(?!.*\{\{).*\w/gm)] : [];
-  return literals.map(([, key]) => key).filter((key) => keys.has(key) || SECRET_LIKE_NAME_PATTERN.test(key));
+  const literals = Envvars ? [...EmbeddedTmpl.matchAll(/^[ \t]*(?:export )?(\w+)[ \t]*=(?!.*\{\{)(.*\w.*)/gm)] : [];
+  return literals.flatMap(([, key, value]) => (isSecret(key, value.trim(), keys) ? [key] : []));
 }
 
 /** Matches the names of the Docker options, HTTP headers and download options that take a credential. */

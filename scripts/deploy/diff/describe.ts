@@ -5,6 +5,7 @@
 import { protectedResource } from "../../../constructs/guardrails/protected";
 import { JOB_NAME_BY_APP_SERVICE, JOBS } from "../../../contracts/services";
 import { MARKET_CATALOG_VARIABLE_PATH, TUNABLE_SERVICES, getTuningVariablePath } from "../../../contracts/variables";
+import { isWaiverAddress } from "../../../contracts/waivers";
 import { isRecord, parseJson } from "../../command/json";
 import { joinWithAnd } from "../preview/descriptions";
 import { z } from "zod";
@@ -118,6 +119,7 @@ function describeChange(
   versions: ImageTagOrCommitByDigest,
 ): ResourceChangeDescription {
   const { address, type, action } = change;
+  if (isWaiverAddress(address)) return describeWaiver(change);
   const { words, danger, effect } =
     type === "nomad_job"
       ? describeJobResource(change, versions)
@@ -129,6 +131,19 @@ function describeChange(
     danger: describeProtectedLoss(change, path) ?? danger,
     words: [...describeChangeCauses(change), ...words],
     effect: action === "update" ? effect : undefined,
+  };
+}
+
+/** Describes a waiver that is added, changed or removed, with its reason in full. */
+function describeWaiver({ address, action, before, after }: PlannedChange): ResourceChangeDescription {
+  const [was, is] = [before.input, after.input].map((input) => (isRecord(input) ? input : undefined));
+  const { rule, job } = { ...was, ...is };
+  const reasons = [was && `former reason: ${String(was.reason)}`, is && `reason: ${String(is.reason)}`];
+  return {
+    address,
+    action,
+    what: `waiver of ${String(rule)} for job ${String(job)}`,
+    words: reasons.flatMap((reason) => (reason ? [redactRecognizedSecrets(reason)] : [])),
   };
 }
 

@@ -16,7 +16,7 @@ interface OverviewLine {
   readonly attention: boolean;
 }
 
-/** Returns the five-line overview: stacks, jobs, guardrails, secrets and images. */
+/** Returns the overview: stacks, jobs, guardrails, any waivers and patches, secrets and images. */
 export function buildOverviewLines(model: PlatformModel): OverviewLine[] {
   const resources = model.stacks.reduce((sum, stack) => sum + stack.resources, 0);
   const apps = model.nodes.filter((node) => node.role === "app").map((node) => node.name);
@@ -40,9 +40,15 @@ export function buildOverviewLines(model: PlatformModel): OverviewLine[] {
     },
     {
       about: "rules",
-      text: `${pluralize(model.rules.length, "guardrail")} passed for ${pluralize(model.jobs.length, "job")}`,
+      text: `${pluralize(model.rules.length, "guardrail")} passed for ${pluralize(model.jobs.length, "job")}${model.waivers.length > 0 ? ", except as waived" : ""}`,
       attention: false,
     },
+    ...model.waivers.map(({ rule, job, reason }) => ({
+      about: "waived",
+      text: `${rule} for ${job}: ${reason}`,
+      attention: false,
+    })),
+    ...(model.patched.length > 0 ? [{ about: "patched", text: joinWithAnd(model.patched), attention: false }] : []),
     {
       about: "secrets",
       text:

@@ -17,6 +17,7 @@ import {
 import { buildImageModels, type ImageModel } from "./model/images";
 import { buildJobModel, buildAllJobSpecs, type JobModel } from "./model/jobs";
 import { buildNodeModels, type NodeModel } from "./model/nodes";
+import { readBackPatch } from "./model/patched";
 import { buildSecretPathModels, type SecretPathModel } from "./model/secrets";
 import { buildStackModels, findStackOfJob, type StackModel } from "./model/stacks";
 import type { SynthesizedStack } from "../../systems/terraform/manifest";
@@ -38,8 +39,11 @@ export interface PlatformModel {
   readonly images: readonly ImageModel[];
   /** True if the environment refuses to deploy an image without a digest. */
   readonly requireImageDigests: boolean;
-  /** The guardrails, all of which passed: a violation fails synthesis before a preview is built. */
+  /** The guardrails, all of which passed unless they are waived: a violation fails synthesis before a preview is built. */
   readonly rules: readonly { readonly id: string; readonly rule: string }[];
+  readonly waivers: NonNullable<Environment["waivers"]>;
+  /** IDs of the jobs that the environment patches. */
+  readonly patched: readonly string[];
 }
 
 /** Builds the preview's model of what would be deployed. @param stacks the synthesized stacks, by stack id */
@@ -56,7 +60,7 @@ export function buildPlatformModel(
     ...declaredJobs(environment, lock),
   ].flatMap((spec) => {
     const stack = findStackOfJob(spec.id, stacks);
-    return stack ? [{ spec, stack }] : [];
+    return stack ? [{ spec: readBackPatch(spec), stack }] : [];
   });
   const ordered = deployed.map(({ spec }) => spec);
   const jobs = deployed.map(({ spec, stack }) => buildJobModel(environment, spec, stack));
@@ -79,6 +83,8 @@ export function buildPlatformModel(
     images: buildImageModels(environment, lock, ordered),
     requireImageDigests: environment.requireImageDigests,
     rules: [...JOB_RULES, ...RESOURCE_RULES].map(({ id, rule }) => ({ id, rule })),
+    waivers: environment.waivers ?? [],
+    patched: Object.keys(environment.patches ?? {}),
   };
 }
 

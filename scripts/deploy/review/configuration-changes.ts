@@ -5,6 +5,7 @@
 import { protectedResource } from "../../../constructs/guardrails/protected";
 import { unescapeTemplates } from "../../../contracts/escaping";
 import { IMAGE_VERSIONS_OUTPUT } from "../../../contracts/images";
+import { isWaiverAddress } from "../../../contracts/waivers";
 import { pluralize } from "../../command/format";
 import { isRecord, parseJson } from "../../command/json";
 import type { TerraformJson } from "../../systems/terraform/manifest";
@@ -169,6 +170,7 @@ function describeResource(
           ? "update"
           : "move";
   const described = describeAsPlanned({ address, type, action, before, after }, path, versions);
+  if (isWaiverAddress(address)) return [{ ...described, words: described.words.map(unescapeTemplates) }];
 
   const loss = protectedResource(type, path, name)?.loss;
   const dangers = [

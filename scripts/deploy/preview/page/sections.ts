@@ -149,7 +149,7 @@ function renderImagesSection(model: PlatformModel): Html {
 }
 
 function renderGuardrailsSection(model: PlatformModel): Html {
-  return html`<p>${pluralize(model.rules.length, "guardrail")} passed for ${pluralize(model.jobs.length, "job")}. A violation fails the synth, so it cannot be deployed.</p>
+  return html`<p>${pluralize(model.rules.length, "guardrail")} passed for ${pluralize(model.jobs.length, "job")}${model.waivers.length > 0 ? ", except as waived above" : ""}. A violation fails the synth, so it cannot be deployed.</p>
 <ul class="rules">${model.rules.map(
     ({ rule }) => html`<li>${renderBackticksAsCode(rule)}</li>
 `,
