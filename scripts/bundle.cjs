@@ -85,11 +85,8 @@ function fileMetadataHash(paths) {
 }
 
 const BUNDLE_FOLDER = join(root, "dist", "bundle");
-/** Several projects may share one installation of the platform, so the name of a project's bundle depends on its path. */
 const bundleName = (entry) =>
-  entry.startsWith("..")
-    ? `project-${sha256(entry).slice(0, 12)}`
-    : entry.replace(/[^a-z0-9]+/gi, "-").replace(/-ts$/, "");
+  entry.startsWith("..") ? "project" : entry.replace(/[^a-z0-9]+/gi, "-").replace(/-ts$/, "");
 
 /** Returns whether an input of a bundle may be a file of the operator's, as opposed to a package's. */
 const isOutsidePackages = (path) => !resolve(root, path).split("/").includes("node_modules");
@@ -166,8 +163,9 @@ function freshBundle(entry, external = []) {
   if (existsSync(file) && existsSync(recordFile)) {
     const record = JSON.parse(readFileSync(recordFile, "utf8"));
     const text = readFileSync(file);
-    const isMoved = record.location !== undefined && record.location !== root;
-    if (!isMoved && record.bundle === sha256(text) && record.packages === fileMetadataHash(record.packageFiles)) {
+    // Several projects may share one installation of the platform.
+    const isOwn = record.entry === entry && (record.location ?? root) === root;
+    if (isOwn && record.bundle === sha256(text) && record.packages === fileMetadataHash(record.packageFiles)) {
       if (record.sourceStamps === sourceStamps) return { file, text, hash: record.bundle, sources: record.sources };
       if (record.sources === sourcesHash(files)) {
         writeRecord(record);
@@ -188,7 +186,7 @@ function freshBundle(entry, external = []) {
   const text = Buffer.from(outputFiles[0].contents ?? outputFiles[0].text);
   const hash = sha256(text);
   writeCacheFile(file, text);
-  writeRecord({ sources, packageFiles, packages: wasEdited ? "outdated" : packages, bundle: hash, location });
+  writeRecord({ entry, sources, packageFiles, packages: wasEdited ? "outdated" : packages, bundle: hash, location });
   return { file, text, hash, sources };
 }
 

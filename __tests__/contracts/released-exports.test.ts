@@ -14,7 +14,9 @@ const listed = [...table].map(
 );
 
 test("the upgrade guide's public API table lists every function that main.ts imports", () => {
-  const imported = [...readFileSync("main.ts", "utf8").matchAll(/^import \{ (\w+) \}/gm)].map(([, name]) => name);
+  const imported = [...readFileSync("main.ts", "utf8").matchAll(/^import \{ (.+) \} from "\.\/index"/gm)].flatMap(
+    ([, names]) => names.split(", "),
+  );
   expect(imported.length).toBeGreaterThan(0);
   expect(listed.flatMap(([, names]) => names)).toEqual(expect.arrayContaining(imported));
 });

@@ -78,6 +78,16 @@ test.each([
   expect((await expectHalt()).stderr).toMatch(/^Warning: environment "live" has errors in gateway/);
 });
 
+test.each([
+  ["throws", 'throw new Error("unfinished");'],
+  ["hangs", "for (;;);"],
+  ["has a syntax error", conflict("")],
+])("a main.ts that %s stops neither a halt nor status", async (_, text) => {
+  checkout.write("main.ts", text);
+  expect((await expectHalt()).stderr).not.toContain("Falling back");
+  expect((await checkout.gvfx("status 2>&1")).stdout).toContain("TRADING IS HALTED");
+});
+
 test("a halt's reason is shown as it was typed, and only the suggested command is expanded", async () => {
   const reason = "ran: gvfx release (gvfx status is red)";
   const { stdout } = await expectHalt(`node scripts/gvfx.mjs trading halt '${reason}'`, reason);

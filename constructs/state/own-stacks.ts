@@ -1,15 +1,18 @@
 /** Gives the stacks that the operator adds in main.ts a state of their own in each environment. */
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { Annotations, type App, TerraformBackend, TerraformStack } from "cdktf";
 import { ProblemError } from "../../contracts/problem";
 import { findReviewContext } from "../../contracts/review-context";
+import { CDKTF_FOLDER, outputFolder } from "../../environments/output";
 import type { Environment } from "../../environments/schema";
 import { configureBackend } from "./backend";
+import { readCachedBackend } from "./initialization";
 import { isStateEmpty } from "./missing-state";
 import { defaultStateFile } from "./privacy";
 
 /** A stack's ID becomes part of file names, commands and the name of an HCP Terraform workspace. */
-const STACK_ID = /^\w[\w-]*$/;
+const STACK_ID = /^\w[\w.-]*$/;
 
 /**
  * Makes the app's synth check each stack's ID, and configure the environment's backend where a stack has none. With
@@ -41,14 +44,26 @@ function requireUsableIds(stacks: readonly TerraformStack[], { lab }: Environmen
   }
 }
 
-function addBackend(stack: TerraformStack, { backend }: Environment): void {
+/** Configures the environment's backend, unless the stack was already deployed with cdktf's default state file. */
+function addBackend(stack: TerraformStack, { name, backend }: Environment): void {
   const { id } = stack.node;
   const existing = defaultStateFile(id);
-  const target = backend.kind === "local" ? join(backend.folder, `${id}.tfstate`) : undefined;
-  const isDeployed = !findReviewContext(stack) && !isStateEmpty(existing) && (!target || isStateEmpty(target));
-  if (!isDeployed) return configureBackend(stack, backend);
+  const target = join(backend.kind === "local" ? backend.folder : join(".gvfx", "state", name), `${id}.tfstate`);
+  if (findReviewContext(stack) || isStateEmpty(existing) || !isStateEmpty(target) || isOfOtherEnvironment(id, name))
+    return configureBackend(stack, backend);
   Annotations.of(stack).addWarning(
-    `The state of ${id} is ${existing}, which all environments share. Fix: move it to ` +
-      (target ?? `.gvfx/state/ENVIRONMENT/${id}.tfstate, and run: gvfx hcp move-state`),
+    `The state of ${id} is ${existing}, outside the backend of "${name}". Fix: move it to ${target}, ` +
+      `delete ${join(outputFolder(name), "stacks", id, ".terraform")}` +
+      (backend.kind === "hcp" ? ", and run: gvfx hcp move-state" : ""),
   );
+}
+
+/** Returns whether Terraform was initialized with a stack's default state file only for other environments. */
+function isOfOtherEnvironment(stack: string, environment: string): boolean {
+  const users = readdirSync(".").filter(
+    (folder) =>
+      folder.startsWith(CDKTF_FOLDER) &&
+      JSON.stringify(readCachedBackend(folder, stack) ?? null).includes(`/${defaultStateFile(stack)}"`),
+  );
+  return users.length > 0 && !users.includes(outputFolder(environment));
 }

@@ -13,9 +13,9 @@ const EXEMPT = {
   "they write nothing, or only a fixed prompt": ["command/interrupt.ts", "keys/kit/command.ts"],
   "they attach the operator's own session, which must stay byte-exact": ["systems/docker.ts", "systems/ssh.ts"],
   "the CLI reads and filters its output": ["systems/terraform/supervisor.cjs"],
+  "its output is a bundle, which bundle.cjs reads": ["bundle-paths.cjs"],
   "they run when the CLI cannot load, and print only about the operator's own files": [
     "bundle.cjs",
-    "bundle-paths.cjs",
     "trading/emergency/fallbacks.mjs",
   ],
   "they are development tools": ["build/", "lab/images.mjs", "migration/data-move/bench.ts"],

@@ -9,6 +9,7 @@ import { STACK_IDS } from "../../../contracts/stacks";
 import { getGvfxEnvValue } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
 import { CHECKED_FILE } from "../../../environments/synth-request";
+import { showNotice } from "../../command/notices";
 import { allowInDryRun } from "../../command/write-guard";
 import { run, RunFailed } from "../run";
 import { readSynthesizedStacks, type SynthesizedStack } from "./manifest";
@@ -50,22 +51,15 @@ export async function synthesizeInChildProcess(
 async function runProjectApp(environment: Environment, app: ProjectApp, outdir: string): Promise<SynthResult> {
   const { name, images } = environment;
   const env = buildAppVariables(app.context, getGvfxEnvValue(name), { name, outdir, lockFile: images.lockFile });
-  let transcript = "";
+  const printed: string[] = [];
   try {
-    await allowInDryRun("cache", () =>
-      run(app.program, app.args, { env, onLine: (line) => (transcript += `\n  ${line}`) }),
-    );
+    await allowInDryRun("cache", () => run(app.program, app.args, { env, onLine: (line) => printed.push(line) }));
   } catch (error) {
-    if (!(error instanceof RunFailed)) throw error;
-    const message = error.transcript.trim();
-    if (app.program === process.execPath && message) throw new Error(message, { cause: error });
-    throw new ProblemError(
-      "app-failed",
-      { status: error.status },
-      `${app.label} failed (${error.status}), so the stacks are unknown.\n${message || "Fix: correct it; it printed nothing"}`,
-    );
+    throw error instanceof RunFailed ? explainFailure(app, error) : error;
   }
-  const stacks = readRequestedStacks(environment, app.label, outdir, transcript);
+  // Standard output is for the command's own result.
+  if (printed.length > 0) showNotice(printed.join("\n"));
+  const stacks = readRequestedStacks(environment, app.label, outdir);
   const checked = join(outdir, CHECKED_FILE);
   if (existsSync(checked)) return { stacks, held: Number(readFileSync(checked, "utf8")) };
   // The app called `app.synth()` itself, which applies only the guardrails on constructs.
@@ -74,13 +68,15 @@ async function runProjectApp(environment: Environment, app: ProjectApp, outdir: 
   return { stacks, held: guardrailCount() };
 }
 
+function explainFailure({ label }: ProjectApp, { status, transcript }: RunFailed): ProblemError {
+  const advice = transcript.includes("Fix: ")
+    ? ""
+    : `\n${label} failed (${status}), so nothing was planned.\nFix: correct it. GVFX_STACK_TRACES=1 shows where an error was thrown`;
+  return new ProblemError("app-failed", { status }, `${transcript.trim()}${advice}`.trim());
+}
+
 /** @throws ProblemError unless `outdir` has all of the platform's stacks, declared for `environment` */
-function readRequestedStacks(
-  environment: Environment,
-  label: string,
-  outdir: string,
-  transcript: string,
-): SynthResult["stacks"] {
+function readRequestedStacks(environment: Environment, label: string, outdir: string): SynthResult["stacks"] {
   const refuse = (id: string, data: Record<string, unknown>, what: string): ProblemError =>
     new ProblemError(
       id,
@@ -89,11 +85,7 @@ function readRequestedStacks(
         "Fix: declare the stacks in main.ts with runApp((app, environment) => { declareStacks(app, environment); })",
     );
   if (!existsSync(join(outdir, "manifest.json")))
-    throw refuse(
-      "app-wrote-nothing",
-      {},
-      `wrote no stacks to the folder in CDKTF_OUTDIR.${transcript && ` It printed:${transcript}`}`,
-    );
+    throw refuse("app-wrote-nothing", {}, "wrote no stacks to the folder in CDKTF_OUTDIR.");
   const stacks = readSynthesizedStacks(outdir);
   const missing = [...(environment.lab ? ["lab"] : []), ...STACK_IDS].filter((id) => !Object.hasOwn(stacks, id));
   if (missing.length > 0)
