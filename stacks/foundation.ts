@@ -2,7 +2,7 @@
 import type { Construct } from "constructs";
 import type { Rotation } from "../contracts/rotation";
 import { buildSecretCatalog } from "../contracts/secrets";
-import { listHostVolumes } from "../contracts/volumes";
+import { listMountableVolumes } from "../constructs/guardrails/volumes";
 import { hasExistingConsul } from "../environments/schema";
 import { NomadAccess } from "../constructs/access/nomad-access";
 import { declareWorkloadIdentities } from "../constructs/access/workload-identities";
@@ -92,7 +92,7 @@ export class FoundationStack extends PlatformStack {
       protect,
       secretVariables: !vault,
       secrets: buildSecretCatalog(environment),
-      hostVolumes: listHostVolumes(environment),
+      hostVolumes: listMountableVolumes(environment),
       dependsOn: [acl.done],
     });
     const { authMethod } = declareWorkloadIdentities(this, {

@@ -13,6 +13,7 @@ import {
   type UnvalidatedJob,
 } from "./rule";
 import { secretsFromStoreRule } from "./secrets";
+import { providedVolumesRule } from "./volumes";
 import { readsOnlyOwnVariablesRule, singleWorkerRule, workerOnlyEnvRule } from "./worker";
 
 /** Returns whether the restart policy omits a field, which Nomad would fill in with its own default. */
@@ -110,6 +111,7 @@ export const JOB_RULES: readonly JobRule[] = [
       ]),
     ],
   },
+  providedVolumesRule,
   secretsFromStoreRule,
   {
     id: "pinned-images",

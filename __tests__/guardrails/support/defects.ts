@@ -513,4 +513,12 @@ export const DEFECTS: readonly (readonly [rule: string, defect: string, key: Job
     { [`${TASK}.Services`]: [{ Name: "own", Meta: { API_TOKEN: "plain" } }] },
   ],
   ["secrets-from-vault", "a secret in an env file that only its name gives away", "api", env("MY_PASSWORD=plain\n")],
+  ["provided-volumes", "a volume that no node declares", "postgres", { [`${GROUP}.Volumes.data.Source`]: "reports" }],
+  [
+    "provided-volumes",
+    "the volume of a service that is not declared",
+    "postgres",
+    { [`${GROUP}.Volumes.data.Source`]: "gvfx-svc-redis" },
+  ],
+  ["provided-volumes", "a mount without a volume", "postgres", { [`${GROUP}.Volumes`]: undefined }],
 ];
