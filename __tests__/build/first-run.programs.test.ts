@@ -16,6 +16,10 @@ const folder = realpathSync(mkdtempSync(join(tmpdir(), "gvfx-first-run-")));
 const [laptop, summary] = ["laptop", "summary"].map((name) => join(folder, name));
 afterAll(() => rmSync(folder, { recursive: true }));
 
+const SNAPSHOT = "__tests__/__snapshots__/gvfx.production.test.ts.snap";
+/** The command that init prints. */
+const updateSnapshots = () => shell(laptop, "npx jest __tests__/gvfx.production.test.ts -u");
+
 const env = {
   ...Object.fromEntries(
     Object.keys(process.env).flatMap((name) => (/^(GVFX|JEST)_/.test(name) ? [[name, undefined]] : [])),
@@ -55,20 +59,23 @@ step("the README's commands write the files to commit", 10, async () => {
   // In an operator's repository, start again from before their own first run.
   await shell(
     laptop,
-    `git rm -q --ignore-unmatch ${FIRST_DEPLOY_FILES.slice(0, 2).join(" ")} && npm ci --no-audit --no-fund`,
+    `git rm -q --ignore-unmatch ${FIRST_DEPLOY_FILES.slice(0, 3).join(" ")} ${SNAPSHOT} && npm ci --no-audit --no-fund`,
   );
   await shell(laptop, "npx tsx __tests__/build/support/first-run-commands.ts");
-  const written = await shell(laptop, "git ls-files --modified --others --exclude-standard | sort");
+  const written = await shell(laptop, "git ls-files --modified --others --exclude-standard | LC_ALL=C sort");
   expect(written.split("\n")).toEqual(FIRST_DEPLOY_FILES);
+  await updateSnapshots();
   await commit();
 });
 
-step("a release, a hand-edited setting and a declared job are committed", 1, async () => {
+step("a release, a hand-edited setting and a declared job are committed", 3, async () => {
   const edit = (file: string, from: RegExp, to: string) =>
     writeFileSync(join(laptop, file), readFileSync(join(laptop, file), "utf8").replace(from, to));
-  edit("images.lock.json", /sha256:\w{8}/, "sha256:12345678");
   edit("gvfx.production.ts", /^\} satisfies/m, `${DECLARATIONS}$&`);
   edit("gvfx.production.ts", /^\} satisfies/m, "resources: {api:{memory:'1536MiB'}},  replicas: {frontend:1}\n$&");
+  await updateSnapshots();
+  // A release changes no snapshot.
+  edit("images.lock.json", /sha256:\w{8}/, "sha256:12345678");
   await commit();
 });
 

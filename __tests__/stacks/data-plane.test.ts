@@ -1,21 +1,21 @@
+import { inspectStacks } from "../../testing";
 import { environment } from "../jobs/support/example-environment";
-import { constraintsOf, formatJob, jobsById, omitJobspecs } from "./support/snapshot";
 import { synthesizeStacks } from "./support/synthesized";
 
 const stack = synthesizeStacks(environment)["data-plane"];
-const jobs = jobsById(stack);
+const { stacks, jobs } = inspectStacks({ stack });
 
 test.each(Object.keys(jobs))("the job %s never runs on the witness node", (id) => {
-  for (const group of jobs[id].TaskGroups) expect(constraintsOf(group)).toContain("node.class != witness");
+  for (const group of jobs[id].groups) expect(group.constraints).toContain("node.class != witness");
 });
 
 describe.each(["gvfx-postgres", "gvfx-objectstore", "gvfx-convex"])("%s", (id) => {
   test("has one allocation, even during an update", () => {
-    expect(jobs[id].TaskGroups).toMatchObject([{ Count: 1, Update: { Canary: 0 } }]);
+    expect(jobs[id].json.TaskGroups).toMatchObject([{ Count: 1, Update: { Canary: 0 } }]);
   });
 
   test("runs on the data node", () => {
-    expect(constraintsOf(jobs[id].TaskGroups[0])).toContain("node.unique.name = server-1");
+    expect(jobs[id].groups[0].constraints).toContain("node.unique.name = server-1");
   });
 
   test("cannot be destroyed by Terraform", () => {
@@ -24,13 +24,9 @@ describe.each(["gvfx-postgres", "gvfx-objectstore", "gvfx-convex"])("%s", (id) =
 });
 
 test("the backup stream never runs on the data node", () => {
-  expect(constraintsOf(jobs["gvfx-backup-stream"].TaskGroups[0])).toContain("node.unique.name != server-1");
-});
-
-test.each(Object.keys(jobs))("job %s matches its snapshot", (id) => {
-  expect(formatJob(jobs[id])).toMatchSnapshot();
+  expect(jobs["gvfx-backup-stream"].groups[0].constraints).toContain("node.unique.name != server-1");
 });
 
 test("the stack matches its snapshot", () => {
-  expect(omitJobspecs(stack)).toMatchSnapshot();
+  expect(stacks.stack).toMatchSnapshot();
 });

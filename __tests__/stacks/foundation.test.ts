@@ -1,5 +1,5 @@
+import { inspectStacks } from "../../testing";
 import { environment } from "../jobs/support/example-environment";
-import { omitJobspecs } from "./support/snapshot";
 import { synthesizeStacks } from "./support/synthesized";
 
 const stack = synthesizeStacks(environment).foundation;
@@ -28,5 +28,5 @@ test("the witness node's public firewall admits only Tailscale traffic", () => {
 });
 
 test("the stack matches its snapshot", () => {
-  expect(omitJobspecs(stack)).toMatchSnapshot();
+  expect(inspectStacks({ stack }).stacks.stack).toMatchSnapshot();
 });

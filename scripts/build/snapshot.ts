@@ -13,12 +13,15 @@ import { parseJobspec, readSettings } from "./project-stacks";
 /** A shorter program is shown in full. */
 const MAX_PROGRAM_LENGTH = 500;
 /** Matches the names of the arguments and files that hold a program. */
-const PROGRAM_NAME = /^(inline|command|args|entrypoint)$|\.(m?js|css|html|sh|awk)$|LICENSE$/;
+const PROGRAM_NAME =
+  /^(inline|command|args|entrypoint)$|\.(m?js|css|html|sh|awk|sql)$|LICENSE$|script(_[0-9A-F]{8})?$/i;
 /** Matches a script, and a Terraform expression with a loop. */
 const PROGRAM_TEXT = /^#!|^\$\{.*[[{]\s*for /s;
 /** Matches the arguments that hold a secret, and that `isSecretName` does not know. */
 const SECRET_ARGUMENT = /^(secret_id|data_json|(http_)?auth|authorization)$|(secret|access)_key$|key_pem$|^sensitive_/i;
 const TERRAFORM_REFERENCE = /^\$\{[\w.[\]-]+\}$/;
+/** Matches the references in a JSON file that would be mistaken for secrets: a secret's name, and Terraform's. */
+const QUOTED_REFERENCE = /("secret": "[A-Z]+_[A-Z0-9_]+"|"\$\{[\w.-]+\}")/;
 const BUNDLE_FILE_HEADER = new RegExp(`^${BUNDLE_FILE_HEADER_PREFIX} (.*)\n`, "m");
 
 /** Returns a stack's Terraform JSON with each job as HCL, and a marker in place of each program and secret. */
@@ -62,7 +65,11 @@ function splitBundle(text: string): Record<string, string> {
  * restarts its job.
  */
 function shorten(original: string, name: string): string {
-  const text = redactRecognizedSecrets(original).replaceAll(UNPINNED_DIGEST, "<digest in the image lock>");
+  const text = original
+    .split(QUOTED_REFERENCE)
+    .map((part, at) => (at % 2 ? part : redactRecognizedSecrets(part)))
+    .join("")
+    .replaceAll(UNPINNED_DIGEST, "<digest in the image lock>");
   const mark = (program: string): string =>
     program.length > MAX_PROGRAM_LENGTH
       ? `<program ${createHash("sha256").update(program).digest("hex").slice(0, 12)}>`

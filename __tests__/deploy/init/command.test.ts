@@ -28,6 +28,7 @@ import {
 const root = process.cwd();
 const NOMAD = PINNED_VERSIONS.nomad;
 const FILE = "gvfx.production.ts";
+const TEST = "__tests__/gvfx.production.test.ts";
 const MACHINES = "--nodes one,two --witness three --legacy laptop --ssh-user deploy --registry ghcr.io/gold".split(" ");
 const ALL = [...MACHINES, "--accept-host-keys", "--adopt-nomad"];
 let folder: string;
@@ -86,7 +87,7 @@ async function initialized(
 async function expectRefused(scene: string, args: readonly string[], more?: InitCommandDependencies): Promise<void> {
   const said = await init(args, more);
   expect(said.status).toBe(1);
-  expect(existsSync(FILE)).toBe(false);
+  expect([FILE, TEST].filter((file) => existsSync(file))).toEqual([]);
   const hostKeys = [/^2> Host keys\.[^]*?laptop .*\n/gm, "2> ‹host keys›\n"] as const;
   expectTranscript("init", args, said, [[folder, ""], hostKeys], scene);
 }
@@ -274,6 +275,22 @@ test("if the environment file already exists, gvfx init fails without overwritin
   writeFileSync(FILE, "mine");
   expect(await init(ALL)).toMatchObject({ status: 1 });
   expect([readFileSync(FILE, "utf8"), logins]).toEqual(["mine", []]);
+});
+
+test("gvfx init writes a snapshot test of the environment, but keeps one that exists", async () => {
+  await init(ALL);
+  expect(readFileSync(TEST, "utf8")).toContain('synthesizeEnvironment("production")');
+  rmSync(FILE);
+  writeFileSync(TEST, "mine");
+  expect(await init(ALL)).toMatchObject({ status: 0, written: expect.stringContaining(`Kept ${TEST}`) });
+  expect(readFileSync(TEST, "utf8")).toBe("mine");
+});
+
+test("without answers, gvfx init adds only the missing test to an environment that exists", async () => {
+  writeFileSync(FILE, "mine");
+  expect(await init([])).toMatchObject({ status: 0, written: expect.stringContaining(`npx jest ${TEST} -u`) });
+  expect([readFileSync(FILE, "utf8"), existsSync(TEST), logins]).toEqual(["mine", true, []]);
+  expect(await init([])).toMatchObject({ status: 1 });
 });
 
 test("gvfx init does not overwrite an environment file that is created while it is running", async () => {

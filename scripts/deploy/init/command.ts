@@ -84,8 +84,10 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
   const path = localEnvironmentFileName(name);
   rejectCheckoutSubdirectory();
   // Without answers, init adds only the test to an environment that exists.
-  if (existsSync(path) && !hasSnapshotTest(name) && Object.keys(options).every((option) => option === "name"))
-    return io.write([`Kept ${path}.`, ...writeSnapshotTest(name)].join("\n"));
+  if (existsSync(path) && !hasSnapshotTest(name) && Object.keys(options).every((option) => option === "name")) {
+    io.write([`Kept ${path}.`, ...writeSnapshotTest(name)].join("\n"));
+    return;
+  }
   if (lstatSync(path, { throwIfNoEntry: false }))
     throw new UserError(
       `${path} exists, and init overwrites no file.\nFix: edit it, move it away, or choose another --name`,

@@ -1,7 +1,5 @@
 /** The snapshot test that `gvfx init` writes for an environment. */
-import { lstatSync, mkdirSync } from "node:fs";
-import { createRequire } from "node:module";
-import { resolve } from "node:path";
+import { existsSync, lstatSync, mkdirSync } from "node:fs";
 import { RUNS_IN_SOURCE_CHECKOUT } from "../../../environments/source-root";
 import { replaceFile } from "../../systems/replace-file";
 
@@ -46,16 +44,9 @@ export function writeSnapshotTest(name: string): string[] {
   }
   return [
     `${exists ? "Kept" : "Wrote"} ${testPath(name)}. It fails in CI until you commit its snapshots.`,
-    ...(isJestInstalled() ? [] : ["  It needs Jest: docs/guides/review.md#snapshot-tests"]),
+    ...(RUNS_IN_SOURCE_CHECKOUT || existsSync("node_modules/jest")
+      ? []
+      : ["  It needs Jest: docs/guides/review.md#snapshot-tests"]),
     `  Write them now, and after each change: ${updateCommand(name)}`,
   ];
-}
-
-function isJestInstalled(): boolean {
-  try {
-    createRequire(resolve("package.json")).resolve("jest");
-    return true;
-  } catch {
-    return false;
-  }
 }

@@ -3,7 +3,12 @@ import { readFileSync } from "node:fs";
 
 export const CHECKLIST_PAGE = "docs/migrate.md";
 /** The files that the first deploy leaves to commit. */
-export const FIRST_DEPLOY_FILES = ["environments/production.ca.pem", "gvfx.production.ts", "images.lock.json"];
+export const FIRST_DEPLOY_FILES = [
+  "__tests__/gvfx.production.test.ts",
+  "environments/production.ca.pem",
+  "gvfx.production.ts",
+  "images.lock.json",
+];
 
 export interface PageStep {
   readonly number: number;
