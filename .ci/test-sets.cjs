@@ -23,6 +23,8 @@ const SLOW = [
   "deploy/init/command.",
   "deploy/preview/command.",
   "deploy/review/offline-diff.",
+  "guardrails/hcl-job.",
+  "guardrails/waivers.",
   "migration/cutover/plans-synth.",
   "migration/data-move/app-source.",
   "release/app-source.",
