@@ -46,6 +46,9 @@ function declare(app: App, env: Environment): void {
   stacks.app.addDependency(queue);
   const extras = new ExtensionStack(app, "extras", { environment: env });
   new Variable(extras, "copy", { path: "extras/copy", items: { from: mine.id } });
+  new Variable(extras, "plain", { namespace, path: "extras/plain", items: { a: "1" } });
+  const lifecycle = { ignoreChanges: ["items"] };
+  new Variable(extras, "typed", { namespace, path: "extras/typed", items: { key: "set it in Nomad" }, lifecycle });
   new TerraformStack(app, "2nd");
   const other = new TerraformStack(app, "other-cluster");
   new NomadProvider(other, "nomad", { address: "https://nomad.invalid:4646" });
@@ -160,7 +163,11 @@ describe("a stack that main.ts no longer declares", () => {
     delete manifest.stacks.extras;
     put("cdktf.out/manifest.json", JSON.stringify(manifest));
     expect(JSON.parse((await run("review", "diff", project.path, "--json")).written).stacks).toMatchObject([
-      { stack: "extras", changes: [{ what: "variable extras/copy", action: "forget" }], notes: [expect.any(String)] },
+      {
+        stack: "extras",
+        changes: ["copy", "plain", "typed"].map((name) => ({ what: `variable extras/${name}`, action: "forget" })),
+        notes: [expect.any(String)],
+      },
     ]);
   });
 });
@@ -179,11 +186,11 @@ describe("Nomad's ACLs", () => {
       ),
     );
 
-  test("the deployer may write exactly the declared variables, and the reader may read only those of a reviewed stack", () => {
+  test("the deployer may write exactly the declared variables, and the reader may read only those that reviewers can see anyway", () => {
     const all = ["read", "write", "destroy"];
     for (const role of ["deployer", "operator"])
-      expect(grants(role)).toEqual({ "team/notes": all, "extras/copy": all });
-    expect([grants("reader"), grants("guardian")]).toEqual([{ "team/notes": ["read"] }, {}]);
+      expect(grants(role)).toEqual({ "team/notes": all, "extras/copy": all, "extras/plain": all, "extras/typed": all });
+    expect([grants("reader"), grants("guardian")]).toEqual([{ "team/notes": ["read"], "extras/plain": ["read"] }, {}]);
     expect(rulesOf("deployer")).toMatch(/namespace "default" \{\n {2}variables \{\n {4}path "extras\/copy"/);
   });
 

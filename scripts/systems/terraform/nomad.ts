@@ -15,8 +15,8 @@ export function explainNomadRefusal(stack: string, output: string): string {
     return "";
   return (
     "\nNomad refused the token. The deployer's covers jobs in the platform's namespace, and the variables that main.ts " +
-    "declared when foundation was last deployed. The reader's covers only those of data-plane and app.\n" +
-    "Fix: for a new variable, first run: gvfx deploy foundation. For a removed one, or any other Nomad resource, " +
+    "declared when foundation was last deployed. The reader's omits those of an own stack whose values are computed.\n" +
+    "Fix: for a new variable, first run: gvfx deploy foundation. Otherwise, " +
     "use foundation's management-token. With local states and without NOMAD_TOKEN, gvfx chooses the token itself"
   );
 }
