@@ -46,6 +46,7 @@ export function restoreFromS3Step(env: Environment, gvfx: string): RunbookStep {
     actions: [
       `Restore the newest recovery point, losing later writes: ${inlineCode(`${gvfx} data restore --in-place --from s3 --confirm ${env.name}`)}.`,
       `Start Postgres, the object store, Convex and the backups: ${inlineCode(`${gvfx} deploy data-plane --alone`)}.`,
+      "If services have volumes, [restore each](../guides/restore.md#a-services-volume).",
     ],
     normal: "the hashes match the restore's report, except for Convex's lease and system tables",
     checkCommands: [`${gvfx} data fingerprint`],

@@ -28,13 +28,13 @@ export function createVolumeSwapOperations(
    */
   const requireLock = (): Promise<unknown> => runUninterruptible(wrapRemoteShellScript(":"));
 
-  /** A node that was the data node before still has the services' volumes of that time. */
-  async function markServiceVolumesIfDataMoves(): Promise<void> {
+  /** A new disk lacks the services' volumes, and a former data node still has those of its time. */
+  async function markServiceVolumes(): Promise<void> {
     const volumes = listServiceVolumeFolders(env, volumesRoot);
     if (volumes.length === 0) return;
     const [postgres] = await requireJobs(jobs).facts([JOBS.postgres]);
-    if (postgres.node && postgres.node !== dependencies.plan.request.target)
-      await runUninterruptible(buildMarkNotRestoredScript(volumes));
+    const isMove = postgres.node !== undefined && postgres.node !== dependencies.plan.request.target;
+    await runUninterruptible(buildMarkNotRestoredScript(volumes, isMove));
   }
 
   return {
@@ -51,7 +51,7 @@ export function createVolumeSwapOperations(
         .filter((line) => line.startsWith("user "))
         .map((line) => line.slice("user ".length)),
     async swap() {
-      await markServiceVolumesIfDataMoves();
+      await markServiceVolumes();
       await runUninterruptible(buildSwapVolumesScript(volumesRoot, folder, formatFileTimestamp(now())));
     },
     async startJobs(ids) {

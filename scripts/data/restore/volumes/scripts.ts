@@ -23,9 +23,13 @@ export function buildSwapServiceVolumeScript(volume: string, restored: string, k
   );
 }
 
-/** Returns a script that keeps services from starting on these volumes until each is restored. It deletes nothing. */
-export function buildMarkNotRestoredScript(volumes: readonly string[]): string {
-  return wrapRemoteShellScript(
-    sh`for volume in ${volumes}; do [ ! -d "$volume" ] || touch "$volume/${NOT_RESTORED_FILE}"; done`,
-  );
+/**
+ * Returns a script that keeps services from starting on the volumes that a node lacks, until each is restored.
+ * @param areOutdated marks the existing volumes too. Their files stay
+ */
+export function buildMarkNotRestoredScript(volumes: readonly string[], areOutdated: boolean): string {
+  return wrapRemoteShellScript(sh`for volume in ${volumes}; do
+  if [ -d "$volume" ]; then ${String(areOutdated)} || continue; else mkdir -p "$volume"; chmod 0777 "$volume"; fi
+  touch "$volume/${NOT_RESTORED_FILE}"
+done`);
 }
