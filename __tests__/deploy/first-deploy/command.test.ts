@@ -159,6 +159,26 @@ test("one command deploys everything, prints no secret, and changes nothing the 
   expect([(await deploy()).status, events]).toEqual([0, WHOLE]);
 });
 
+test("the first deploy includes the stacks of main.ts, each after its dependencies", async () => {
+  const dependencies = {
+    foundation: ["dns"],
+    "data-plane": [],
+    app: ["queue"],
+    cutover: [],
+    dns: [],
+    queue: [],
+    extras: [],
+  };
+  const stacks = Object.fromEntries(
+    Object.entries(dependencies).map(([id, before]) => [id, { dependencies: before, terraform: {} }]),
+  );
+  const { status } = await deploy(undefined, { synthesize: async () => ({ stacks, held: 7 }) });
+  expect([status, events.join(" ")]).toEqual([
+    0,
+    "dns foundation secrets pull data-plane queue app cutover extras health",
+  ]);
+});
+
 test("the first deploy lists the .env file's non-secret settings before it deploys anything", async () => {
   const settings = [
     "OPENAI_API_KEY=sk-or-v1-hunter2",
