@@ -8,6 +8,19 @@ import type { Environment } from "./schema";
 
 const PACKAGE = "tv-goldviewfx-platform";
 
+const ALIASES: Readonly<Record<string, string>> = {
+  // Of the root export, an environment needs only the examples. The rest would load cdktf into every command.
+  [PACKAGE]: resolve(SOURCE_ROOT, "environments/example.ts"),
+  ...Object.fromEntries(
+    ["constructs", "contracts", "environments", "stacks", "package.json"].map((path) => [
+      `${PACKAGE}/${path}`,
+      resolve(SOURCE_ROOT, path),
+    ]),
+  ),
+  // Lets a copy of production.ts work outside this package.
+  "#former-production": resolve(SOURCE_ROOT, "environments/former-production.ts"),
+};
+
 /** Returns whether a GVFX_ENV value is a file path rather than an environment name. */
 export function isEnvironmentFilePath(selector: string): boolean {
   return /[./]/.test(selector);
@@ -37,8 +50,7 @@ export function readEnvironmentFile(file: string): unknown {
     absWorkingDir: dirname(file),
     outfile,
     sourcemap: "external",
-    // The "#former-production" alias lets a copy of production.ts work outside this package.
-    alias: { [PACKAGE]: SOURCE_ROOT, "#former-production": resolve(SOURCE_ROOT, "environments/former-production.ts") },
+    alias: ALIASES,
   });
   const output = (end: string): string => outputFiles.find(({ path }) => path.endsWith(end))!.text;
   return selectExportedEnvironment(

@@ -26,6 +26,7 @@ import { discoverEnvironment, type DiscoverySources } from "./discover";
 import { sshKeyscan } from "./host-keys";
 import { computeMemoryLimitOverrides } from "./memory";
 import { applyOverrides, parseOverride, type EnvironmentFieldOverride } from "./overrides";
+import { describeProjectSetup } from "./project-setup";
 import { InitQuestionnaire, INIT_QUESTIONS, type InitAnswers, type TerminalPrompt } from "./questions";
 import { downloadText } from "./releases";
 import { askForSafeguards } from "./safeguards";
@@ -85,7 +86,7 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
   rejectCheckoutSubdirectory();
   // Without answers, init adds only the test to an environment that exists.
   if (existsSync(path) && !hasSnapshotTest(name) && Object.keys(options).every((option) => option === "name")) {
-    io.write([`Kept ${path}.`, ...writeSnapshotTest(name)].join("\n"));
+    io.write([`Kept ${path}.`, ...writeSnapshotTest(name), ...describeProjectSetup()].join("\n"));
     return;
   }
   if (lstatSync(path, { throwIfNoEntry: false }))
@@ -139,9 +140,9 @@ async function init(options: InitOptions, io: ResolvedCommandIo, dependencies: I
       `${RUNS_IN_SOURCE_CHECKOUT ? "." : "tv-goldviewfx-platform"}/environments/schema`,
     );
     replaceFile(path, source, { exclusive: true });
-    const test = writeSnapshotTest(name);
+    const project = [...writeSnapshotTest(name), ...describeProjectSetup()];
     const { checks } = await checkPrerequisites(environment, variables, dependencies.run);
-    io.write(formatNewEnvironmentSummary(path, test, environment, notes, checks, variables));
+    io.write(formatNewEnvironmentSummary(path, project, environment, notes, checks, variables));
   } catch (error) {
     const flags = interview.typedFlags();
     if (flags) io.logError(`To repeat without these questions, add: ${flags}\n`);

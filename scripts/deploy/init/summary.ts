@@ -9,7 +9,7 @@ import type { PrerequisiteCheck } from "../preview/prerequisites";
 
 export function formatNewEnvironmentSummary(
   path: string,
-  test: readonly string[],
+  project: readonly string[],
   env: Environment,
   notes: readonly string[],
   checks: readonly PrerequisiteCheck[],
@@ -22,7 +22,7 @@ export function formatNewEnvironmentSummary(
   const gvfx = `${selected ? "" : `GVFX_ENV=${env.name} `}${GVFX_BASE_COMMAND}`;
   return [
     `Wrote ${path}. Review it, and commit it.`,
-    ...test,
+    ...project,
     ...section("Notes:", [...notes, ...oauthNote(env, variables)]),
     ...section("Your choice; the deploy refuses to start without it:", rpc ? [rpc.what, `  Fix: ${rpc.fix}`] : []),
     ...section(

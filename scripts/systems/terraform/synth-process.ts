@@ -14,6 +14,7 @@ import { allowInDryRun } from "../../command/write-guard";
 import { run, RunFailed } from "../run";
 import { readSynthesizedStacks, type SynthesizedStack } from "./manifest";
 import { buildAppVariables, findProjectApp, type ProjectApp } from "./project-app";
+import { describeTypeScriptConflict } from "./typescript-version";
 
 export interface SynthResult {
   readonly stacks: Readonly<Record<string, SynthesizedStack>>;
@@ -69,9 +70,9 @@ async function runProjectApp(environment: Environment, app: ProjectApp, outdir: 
 }
 
 function explainFailure({ label }: ProjectApp, { status, transcript }: RunFailed): ProblemError {
-  const advice = transcript.includes("Fix: ")
-    ? ""
-    : `\n${label} failed (${status}), so nothing was planned.\nFix: correct it. GVFX_STACK_TRACES=1 shows where an error was thrown`;
+  const conflict = label.includes("ts-node") ? describeTypeScriptConflict() : [];
+  const fix = conflict.join("\n") || "Fix: correct it. GVFX_STACK_TRACES=1 shows where an error was thrown";
+  const advice = transcript.includes("Fix: ") ? "" : `\n${label} failed (${status}), so nothing was planned.\n${fix}`;
   return new ProblemError("app-failed", { status }, `${transcript.trim()}${advice}`.trim());
 }
 

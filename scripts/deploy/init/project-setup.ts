@@ -1,0 +1,23 @@
+/** Tells the owner of an existing cdktf project how to add the platform to it. */
+import { existsSync, readFileSync } from "node:fs";
+import { RUNS_IN_SOURCE_CHECKOUT } from "../../../environments/source-root";
+import { describeTypeScriptConflict } from "../../systems/terraform/typescript-version";
+
+const MAIN = `import { declareStacks, runApp } from "tv-goldviewfx-platform";
+
+runApp((app, environment) => {
+  declareStacks(app, environment);
+  // Your own stacks and resources go here.
+});`;
+
+/** Returns the changes that the working directory's project still needs, as lines. Changes no file. */
+export function describeProjectSetup(): string[] {
+  if (RUNS_IN_SOURCE_CHECKOUT || !existsSync("cdktf.json")) return [];
+  const lacksPlatform =
+    existsSync("main.ts") && !/\b(declareStacks|tv-goldviewfx-platform)\b/.test(readFileSync("main.ts", "utf8"));
+  const main = [
+    "main.ts does not declare the platform's stacks. Put this in place of its `new App()` and `app.synth()`:",
+    ...MAIN.split("\n").map((line) => line && `  ${line}`),
+  ];
+  return [...(lacksPlatform ? main : []), ...describeTypeScriptConflict()];
+}
