@@ -46,6 +46,7 @@ const SLOW = [
  */
 const SCHEDULED_PROGRAMS = [
   "app-preload/telegram-lock.",
+  "build/project-review.",
   "cluster/port-guard.programs.",
   "cluster/quiet-week.",
   "command/npm-versions.",

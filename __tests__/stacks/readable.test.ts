@@ -17,8 +17,8 @@ test("the platform's stacks show no program, script or JSON jobspec", () => {
   );
   const text = strings.join("\n");
   expect(text).toContain('job "gvfx-worker" {');
-  expect(text).toContain('"secret": "ALERT_URL"');
-  expect(text).not.toMatch(/"TaskGroups"|from "node:|uPlot=|has no digest/);
+  expect(text.match(/"secret": .*/g)).toContain(`"secret": "DEAD_MAN_URL"`);
+  expect(text.match(/.*("TaskGroups"|from "node:|uPlot=|has no digest).*/g)).toBeNull();
   expect(text.match(/^\s*(esac|done)$/gm)).toBeNull();
 });
 
