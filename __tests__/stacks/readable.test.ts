@@ -17,7 +17,6 @@ test("the platform's stacks show no program, script or JSON jobspec", () => {
   );
   const text = strings.join("\n");
   expect(text).toContain('job "gvfx-worker" {');
-  expect(text.match(/"secret": .*/g)).toContain(`"secret": "DEAD_MAN_URL"`);
   expect(text.match(/.*("TaskGroups"|from "node:|uPlot=|has no digest).*/g)).toBeNull();
   expect(text.match(/^\s*(esac|done)$/gm)).toBeNull();
 });
@@ -43,6 +42,11 @@ test.each<[string, object]>([
 ])("a secret in %s is masked", (_name, stack) => {
   expect(show(stack)).toContain("(secret)");
   expect(show(stack)).not.toContain("hunter2");
+});
+
+test("a secret's name and a Terraform reference are not masked", () => {
+  const locals = { file: '{ "secret": "ALERT_URL", "token": "${random_id.a.hex}" }', password: "${var.password}" };
+  expect(inspectStacks({ stack: { locals } }).stacks.stack).toEqual({ locals });
 });
 
 test("the project's folder is masked, but not a folder whose name starts with it", () => {
