@@ -42,7 +42,7 @@ export interface WithServices {
 export const serviceJobId = (name: string): DeclaredServiceJob => `${DECLARED_SERVICE_PREFIX}${name}`;
 
 /** Matches the app's credentials for the exchange, and a service's own that are named after it. */
-const EXCHANGE_CREDENTIAL = /BINGX_/;
+export const EXCHANGE_CREDENTIAL = /BINGX_/;
 
 /** Splits an entry of `secrets`, which is `NAME`, or `VARIABLE:NAME` if the service expects another name. */
 export function parseSecretEntry(entry: string): { readonly variable: string; readonly field: string } {

@@ -22,3 +22,12 @@ export const TRADING_AGENT_CONFIG_ROUTE = "/agent/config";
 export { TRADING_HALTED_HTTP_STATUS as HALTED_STATUS };
 /** @deprecated Use {@link TRADING_AGENT_CONFIG_ROUTE}. */
 export { TRADING_AGENT_CONFIG_ROUTE as AGENT_CONFIG_PATH };
+
+/** Returns the warning that a halt prints about `jobs`, or none. */
+export function describeKeyHolders(jobs: readonly string[]): string[] {
+  if (jobs.length === 0) return [];
+  return [
+    `The halt cannot stop orders from these holders of the exchange's key: ${jobs.join(", ")}. ` +
+      "Stop those jobs in Nomad, or disable the key at the exchange.",
+  ];
+}

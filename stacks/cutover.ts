@@ -41,6 +41,7 @@ export class CutoverStack extends PlatformStack {
     const operator = new CutoverOperator(this, "operator", {
       namespace,
       appNodes,
+      hasServices: environment.services !== undefined,
       secretVariables: migrationSecretVariables(environment),
       foreignJobs: environment.nomad.adopt !== undefined,
     });

@@ -50,6 +50,7 @@ export function declareWorkloadIdentities(scope: Construct, props: WorkloadIdent
     domain: consul.domain,
     jwksUrl: consulJwksUrl(environment),
     appNodes: environment.nodes.map((node) => node.name),
+    hasServices: environment.services !== undefined,
     guardedNodes: [...environment.nodes, environment.witness].map((node) => node.name),
     declaredJobs: [
       ...listDeclaredJobs(environment),

@@ -2,6 +2,7 @@
  * The service that limits the platform's ports to the tailnet, the node and its containers
  * (docs/decisions/0041-port-guard.md).
  */
+import { listFixedPorts } from "../../contracts/fixed-ports";
 import { PORT_GUARD_SERVICE } from "../../contracts/port-guard";
 import { CLUSTER_PORTS, EGRESS_NETWORK, NOMAD_DYNAMIC_PORTS } from "../../contracts/services";
 import { shellCode } from "../../contracts/shell";
@@ -47,10 +48,7 @@ export function listGuardedPorts(env: Environment, { name, role }: Pick<ClusterN
     both(nomadSerf),
     ...(hasExistingConsul(env, name) ? [] : [tcp(consulHttp), both(consulSerfLan), both(dns)]),
     ...(role === "app"
-      ? [
-          ...[...Object.values(env.ports), ...(env.metrics ? [env.metrics.port] : [])].map((port) => tcp(port)),
-          both(NOMAD_DYNAMIC_PORTS.min, NOMAD_DYNAMIC_PORTS.max),
-        ]
+      ? [...listFixedPorts(env).map(({ port }) => tcp(port)), both(NOMAD_DYNAMIC_PORTS.min, NOMAD_DYNAMIC_PORTS.max)]
       : []),
   ].flat();
 }

@@ -31,6 +31,10 @@ function grantToEach(names: readonly string[], access: Access): Rules {
   return Object.fromEntries(names.map((name) => [name, access]));
 }
 
+/** Returns the rule to read the health of the environment's `services`, if it has any. */
+const readServices = (hasServices: boolean | undefined): ConsulRules =>
+  hasServices ? { service_prefix: { [DECLARED_SERVICE_PREFIX]: READ } } : {};
+
 /** Returns the jobs that register a Consul service. Other jobs get no Consul ACL role, and cannot log in to Consul. */
 export function listJobsUsingConsul(): JobName[] {
   return JOB_KEYS.map((key) => JOBS[key]).filter((job) => listJobConsulServices(job).length > 0);
@@ -47,6 +51,8 @@ export interface JobRulesOptions {
   readonly guardianMode: "advise" | "act";
   /** Nodes whose port guard the guardian checks. @default none */
   readonly guardedNodes?: readonly string[];
+  /** Whether the environment has a `services` section. @default false */
+  readonly hasServices?: boolean;
 }
 
 /** Returns a job's Consul rules: register its own services, and read or write the keys that it uses. */
@@ -62,6 +68,7 @@ export function jobRules(namespace: string, job: JobName, options: JobRulesOptio
     case JOBS.guardian:
       return {
         service: { ...service, [PORT_GUARD_SERVICE]: READ },
+        ...readServices(options.hasServices),
         node: grantToEach(guardedNodes, READ),
         key: {
           ...grantToEach([workerOwner, traffic], guardianMode === "act" ? WRITE : READ),
@@ -94,12 +101,13 @@ export function legacyLeaseRules(namespace: string, leaseNodes: readonly string[
  * Returns the cutover operator's Consul ACL rules: write the keys that control the cutover, halt trading and record the
  * results of the cutover's checks. The worker's lock (lease) and its session are read-only.
  */
-export function cutoverOperatorRules(namespace: string, nodes: readonly string[]): ConsulRules {
+export function cutoverOperatorRules(namespace: string, nodes: readonly string[], hasServices = false): ConsulRules {
   const { workerOwner, workerLease, traffic, sections, tradingHalt, evidence } = kvPaths(namespace);
   return {
     key: { ...grantToEach([workerOwner, traffic, sections, tradingHalt], WRITE), [workerLease]: READ },
     key_prefix: { [`${evidence}/`]: WRITE },
     service: grantToEach(PLATFORM_SERVICES, READ),
+    ...readServices(hasServices),
     node: grantToEach(nodes, READ),
     session: grantToEach(nodes, READ),
   };

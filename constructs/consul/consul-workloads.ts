@@ -19,6 +19,8 @@ export interface ConsulWorkloadsProps {
   readonly appNodes: readonly string[];
   /** Consul node names of the nodes whose port guard the guardian checks. @default none */
   readonly guardedNodes?: readonly string[];
+  /** Whether the environment has a `services` section, whose health the guardian reads. @default false */
+  readonly hasServices?: boolean;
   /** In `act` mode, the guardian job may write the Consul keys that roll back a cutover (`worker-owner`, `traffic`). */
   readonly guardianMode: "advise" | "act";
   /** Sets `prevent_destroy` on the auth method. Destroying it revokes the tokens of all running allocations. */
@@ -82,6 +84,7 @@ export class ConsulWorkloads extends Construct {
           leaseNodes: props.appNodes,
           guardianMode: props.guardianMode,
           guardedNodes: props.guardedNodes,
+          hasServices: props.hasServices,
         }),
       });
     }

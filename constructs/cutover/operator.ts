@@ -21,6 +21,8 @@ export interface CutoverOperatorProps extends CutoverOperatorPermissions {
   readonly namespace: string;
   /** Consul node names of the nodes that run allocations. */
   readonly appNodes: readonly string[];
+  /** Whether the environment has a `services` section, whose health `gvfx status` reads. @default false */
+  readonly hasServices?: boolean;
 }
 
 const DESCRIPTION = "Runs a cutover: reads everything in the namespace, writes the ledger and the switches";
@@ -49,7 +51,7 @@ export class CutoverOperator extends Construct {
     const policy = new ConsulPolicy(this, "consul-policy", {
       name: consulPolicy(props.namespace, "cutover-operator"),
       description: DESCRIPTION,
-      rules: consulPolicyText(consulRules(props.namespace, props.appNodes)),
+      rules: consulPolicyText(consulRules(props.namespace, props.appNodes, props.hasServices)),
     });
     this.consulToken = new ConsulToken(this, "consul-token", {
       description: `${name}: ${DESCRIPTION}`,

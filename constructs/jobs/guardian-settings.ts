@@ -1,6 +1,8 @@
 /** Builds the settings passed to the guardian (runtime/guardian). Durations are in milliseconds. */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
 import { STREAM_STATUS_VARIABLE } from "../../contracts/backup-stream";
+import { listDeclaredServices } from "../../contracts/declared-services";
+import { listKeyHolders } from "../../contracts/key-holders";
 import { kvPaths } from "../../contracts/kv";
 import {
   declaredJobId,
@@ -136,6 +138,7 @@ export function guardianSettings(env: Environment, places: GuardianAddresses): G
     const wanted = names.map((name) => roundIntervalMs(name, rollback[name], bounds.shortest));
     return clamp(Math.min(...wanted), bounds);
   };
+  const [services, keyHolders] = [listDeclaredServices(env), listKeyHolders(env)];
   return {
     environment: env.name,
     namespace: env.nomad.namespace,
@@ -197,6 +200,10 @@ export function guardianSettings(env: Environment, places: GuardianAddresses): G
         { severity: onFailure, paused },
       ]),
     ),
+    ...(services.length > 0 && {
+      services: services.map(({ name, job, hostPort }) => ({ name, job, hasCheck: hostPort !== undefined })),
+    }),
+    ...(keyHolders.length > 0 && { keyHolders }),
     ledgerRetentionMs: env.cutover.watch.plus(LEDGER_MARGIN).milliseconds,
     systemJobs: {
       ...appNodeFilter(env),
@@ -217,8 +224,9 @@ export function guardianSettings(env: Environment, places: GuardianAddresses): G
       ...appNodeFilter(env),
       ids: (Object.keys(env.replicas) as (keyof Environment["replicas"])[])
         .filter((key) => env.replicas[key] > 1)
-        .map((key) => JOBS[key])
-        .filter((job) => job !== JOBS.rlService || env.rlServiceNode === undefined),
+        .map((key): string => JOBS[key])
+        .filter((job) => job !== JOBS.rlService || env.rlServiceNode === undefined)
+        .concat(services.filter(({ replicas }) => replicas > 1).map(({ job }) => job)),
       checkIntervalMs: REBALANCE_POLL_INTERVAL.milliseconds,
       settledMs: REBALANCE_DELAY.milliseconds,
       longestPauseMs: REBALANCE_LIMIT_PERIOD.milliseconds,

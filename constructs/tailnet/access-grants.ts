@@ -2,6 +2,7 @@
  * The tailnet grants that the platform needs, each with its purpose. They follow least privilege by role: exact
  * protocols and ports, and no access between roles that do not communicate.
  */
+import { listServicePorts } from "../../contracts/fixed-ports";
 import { CLUSTER_PORTS as P, NOMAD_DYNAMIC_PORTS } from "../../contracts/services";
 import type { AppNode } from "../../environments/schema";
 import type { AccessGrant, TailnetEnvironment, TailnetTags } from "./policy-types";
@@ -31,6 +32,10 @@ export function isWitnessExitNode({ egress }: Pick<TailnetEnvironment, "egress">
   return egress?.exitNodes?.includes("witness") ?? false;
 }
 
+/**
+ * The ports of the environment's `services` join the grants that also carry DNS. The merge recognizes a grant as the
+ * platform's by its ports, so a separate grant would stay in the policy after its service was removed.
+ */
 export function accessGrants(environment: TailnetEnvironment, tags: TailnetTags): AccessGrant[] {
   return [
     ...peopleGrants(environment, tags),
@@ -59,7 +64,7 @@ function peopleGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
     {
       src: [tailnet.userGroup],
       dst: [tags.app],
-      ip: [...tcp(ports.frontend, ports.api), ...DNS_PORTS],
+      ip: [...tcp(ports.frontend, ports.api, ...listServicePorts(environment, "users")), ...DNS_PORTS],
       purpose: "users open the app and its API, and resolve their names",
     },
     {
@@ -73,7 +78,7 @@ function peopleGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
       dst: [tags.app],
       ip: [
         ...tcp(ports.frontend, ports.api, ports.rlService, ports.convex, ports.convexSite, ALLOCATION_PORT_RANGE),
-        ...tcp(...metricsPort(environment)),
+        ...tcp(...metricsPort(environment), ...listServicePorts(environment, "operators")),
         ...DNS_PORTS,
       ],
       purpose: "operators use every service, move Convex data and read the metrics of single allocations",
@@ -180,6 +185,7 @@ function appGrants(environment: TailnetEnvironment, tags: TailnetTags): AccessGr
         ...tcp(ports.frontend, ports.api, ports.rlService, ports.convex, ports.convexSite, ALLOCATION_PORT_RANGE),
         // The guardian reads Prometheus' alerts.
         ...tcp(...metricsPort(environment)),
+        ...tcp(...listServicePorts(environment)),
         ...DNS_PORTS,
       ],
       purpose: "services call each other by name through the gateway, which reaches the allocations on either node",

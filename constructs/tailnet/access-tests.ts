@@ -7,6 +7,7 @@
  * allows for that address. merge.ts tells the platform's tests from the operator's by their tags. Unless a test has an
  * address or a shared tag, it must therefore target only the platform's tags or only other tags.
  */
+import { listServicePorts } from "../../contracts/fixed-ports";
 import { CLUSTER_PORTS as P, NOMAD_DYNAMIC_PORTS as DYNAMIC } from "../../contracts/services";
 import { legacyPorts, metricsPort, serverSshPorts, sshPort } from "./access-grants";
 import type { AccessTest, TailnetEnvironment, TailnetTags } from "./policy-types";
@@ -49,6 +50,7 @@ export function accessTests(environment: TailnetEnvironment, tags: TailnetTags):
     ...clusterTests(environment, tags),
     ...isolationTests(environment, tags),
     ...legacyTests(environment, tags),
+    ...serviceTests(environment, tags),
   ].filter(({ accept = [], deny = [] }) => accept.length + deny.length > 0);
 }
 
@@ -301,6 +303,35 @@ function isolationTests(environment: TailnetEnvironment, tags: TailnetTags): Acc
       ...hostPortTargets(tags.app, P.dns, P.consulSerfLan),
       ...hostPortTargets(tags.server, P.nomadSerf),
     ),
+  ];
+}
+
+/** Returns the tests of the environment's `services`, which admit the app nodes and the people in `reachableBy`. */
+function serviceTests(environment: TailnetEnvironment, tags: TailnetTags): AccessTest[] {
+  const { legacy, tailnet } = environment;
+  const user = userTestSource(environment);
+  const targets = (people?: "operators" | "users"): string[] =>
+    hostPortTargets(tags.app, ...listServicePorts(environment, people));
+  const [all, ofOperators, ofUsers] = [targets(), targets("operators"), targets("users")];
+  const notOfUsers = all.filter((target) => !ofUsers.includes(target));
+  // Unless the environment lists the members of the users' group, an operator may be in it.
+  const mayBeUser = !tailnet.userGroup.startsWith("group:") || tailnet.userGroupMembers.length === 0;
+  const outsiders = tagsAmong([
+    tags.stranger,
+    tags.witness,
+    tags.server,
+    ...consulServers(environment),
+    ...vaultServers(environment),
+    ...(tailnet.reviewTag ? [tailnet.reviewTag] : []),
+    ...(legacy.retired || legacy.host.node !== undefined ? [] : legacyHost(environment)),
+  ]);
+  return [
+    accept(tags.app, "tcp", ...all),
+    accept(tailnet.operatorGroup, "tcp", ...ofOperators),
+    deny(tailnet.operatorGroup, "tcp", ...(mayBeUser ? notOfUsers : all).filter((it) => !ofOperators.includes(it))),
+    ...(user?.startsWith("group:") ? [accept(user, "tcp", ...ofUsers)] : []),
+    ...(user ? [deny(user, "tcp", ...notOfUsers)] : []),
+    ...outsiders.map((src) => deny(src, "tcp", ...all)),
   ];
 }
 

@@ -2,6 +2,7 @@
  * The ports that the platform uses on each node, and the sources that may reach them. The operator's rules are checked
  * against these.
  */
+import { listServicePorts } from "../../contracts/fixed-ports";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { legacyPorts } from "./access-grants";
 import { tailnetMachines } from "./parties";
@@ -48,10 +49,12 @@ export function overlaps(a: PortRange, b: PortRange): boolean {
 
 /**
  * Returns the ports of all tailnet grants to the platform's tags. The app's ports on the legacy host are included even
- * after that host is retired.
+ * after that host is retired. The ports of `services` are not: the merge would delete a grant that the operator wrote
+ * for such a port earlier, with its other ports, instead of reporting it.
  */
 export function platformPorts(environment: TailnetEnvironment, { grants }: TailnetPolicy): PortRange[] {
-  const entries = grants.filter(({ via }) => !via).flatMap(({ ip }) => ip);
+  const services = listServicePorts(environment).map((port) => `tcp:${port}`);
+  const entries = grants.flatMap(({ via, ip }) => (via ? [] : ip)).filter((entry) => !services.includes(entry));
   return unique([...entries, ...legacyPorts(environment).operators.map((port) => `tcp:${port}`)]).flatMap(portRanges);
 }
 

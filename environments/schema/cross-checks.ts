@@ -19,6 +19,7 @@ import { validateBackupSettings } from "./backup-checks";
 import { validateCoverageWindows } from "./coverage-checks";
 import { isTailnetAddress } from "./fields";
 import { validateNomadAdoption, validateExistingConsulAgents } from "./layout-checks";
+import { validateServicePorts } from "./service-ports";
 import { validateServices } from "./service-checks";
 import { validateStringFields, validateTuningSize } from "./text-checks";
 import { validateOnlineLearningPair, validateApiAndWorkerUseSameDatabase, validateTuning } from "./tuning-checks";
@@ -79,6 +80,7 @@ const CHECKS: readonly CrossCheck[] = [
   { needs: ["dataMove", "tuning"], check: validateMarketDataArchive },
   { needs: ["app", "services"], check: validateAppDeclarations },
   { needs: ["services", "app", "images", "nodes"], check: validateServices },
+  { needs: ["services", "ports", "metrics", "nodes", "witness", "consul", "legacy"], check: validateServicePorts },
   { needs: ["tuning"], check: validateApiAndWorkerUseSameDatabase },
   { needs: [], check: validateStringFields },
   { needs: ["declined", "lab"], check: validateDeclinedSafeguards },

@@ -64,6 +64,11 @@ export class ProcedureClaimTracker {
     return known?.downtimeEndsAt ?? this.readAt + (leftMs || 0);
   }
 
+  /** Returns whether a command of this kind is running or unfinished. */
+  has(kind: string): boolean {
+    return this.all.some((claim) => claim.kind === kind);
+  }
+
   /** Returns the locks (claims) that a running command has recently renewed. */
   listLive(): TrackedClaim[] {
     return this.all.filter(

@@ -10,6 +10,7 @@ import type { NodeBootInfo } from "./state-format";
 import type { NomadConnection } from "../shared/nomad";
 import type { RebalanceSettings } from "./rebalancer";
 import type { SamplerSettings } from "./sampler";
+import type { MonitoredService } from "./service-monitor";
 import type { StorageMonitorSettings } from "./storage-monitor";
 import type { SystemJobSettings } from "./system-jobs";
 import type { RollbackTriggerRule } from "./verdict";
@@ -45,6 +46,10 @@ export interface GuardianConfig {
    */
   periodicJobs: Readonly<Record<string, Severity>>;
   declaredJobs?: AppBatchJobAlertSettings;
+  /** The environment's `services`. @default none */
+  services?: readonly MonitoredService[];
+  /** IDs of the jobs that hold the exchange's key, and whose orders a halt cannot stop. @default none */
+  keyHolders?: readonly string[];
   /**
    * ID of the job that exits if its node's public IP address is not on the exchange's allowlist. Omitted if the
    * environment file has no `egress` setting.

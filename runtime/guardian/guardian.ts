@@ -34,6 +34,7 @@ import { createPortGuardCheck } from "./port-guard-monitor";
 import { PositionMonitor } from "./position-monitor";
 import { PrometheusAlertMonitor } from "./prometheus-alerts";
 import { PeriodicRunMonitor } from "./run-monitor";
+import { ServiceMonitor } from "./service-monitor";
 import { createIpAllowlistCheck } from "./unlisted-address";
 import { GuardianState } from "./state";
 import { StorageMonitor } from "./storage-monitor";
@@ -74,6 +75,7 @@ export class Guardian {
   private readonly storage: StorageMonitor;
   private readonly runs: PeriodicRunMonitor;
   private readonly declaredRuns: AppBatchJobMonitor;
+  private readonly services: ServiceMonitor;
   private readonly checkAddresses: () => Promise<void>;
   private readonly checkPortGuards: () => Promise<void>;
   private readonly ledgerRetention: LedgerEntryPruner;
@@ -140,6 +142,8 @@ export class Guardian {
     this.gaps = new MonitoringGapMonitor({ readNode, readStoredState, findDowntimeEnd }, runtime, pages);
     this.runs = new PeriodicRunMonitor(settings.periodicJobs, nomad, runtime, pages);
     this.declaredRuns = new AppBatchJobMonitor(settings.declaredJobs ?? {}, nomad, runtime, pages, memory);
+    const serviceSources = { nomad, consul: access.consul, claims: this.claims };
+    this.services = new ServiceMonitor(settings.services ?? [], serviceSources, runtime, pages);
     this.checkAddresses = createIpAllowlistCheck(settings.addressCheckingJob, nomad, runtime, pages);
     this.checkPortGuards = createPortGuardCheck(settings.guardedNodes ?? [], access.consul, steadyNow, pages);
     this.ledgerRetention = new LedgerEntryPruner(settings, nomad, runtime);
@@ -174,6 +178,7 @@ export class Guardian {
       Promise.all([this.checkOutages(), this.appWork.check(), this.positions.check(), this.checkBackups()]),
     );
     repeat(outages.checkIntervalMs, () => this.checkPrometheus());
+    repeat(outages.checkIntervalMs, () => this.services.check());
     repeat(outages.checkIntervalMs / 4, () => this.deliver());
     while (!this.isStopped) {
       const due = this.runtime.steadyNow() + probeIntervalMs;
@@ -264,7 +269,7 @@ export class Guardian {
     ]);
     if (this.isStopped || this.observer.isOrphaned()) return;
     this.outages.evaluate();
-    this.tradingHalt.announce();
+    this.tradingHalt.announce(this.settings.keyHolders);
     resolvePagesOfRemovedChecks(this.pages, this.settings);
     this.pages.remind();
     await this.deliver();

@@ -5,6 +5,7 @@
  * container. With cgroup v2, Docker can miss the kill. The only evidence is then exit code 137, which drain.sh and the
  * lease program propagate.
  */
+import { DECLARED_SERVICE_PREFIX } from "../../contracts/declared-services";
 import type { TaskEvent } from "../shared/nomad-types";
 
 export interface Allocation {
@@ -45,17 +46,23 @@ const RESOURCE_KEYS: Readonly<Record<string, string>> = {
 };
 
 /**
- * Returns the environment field that raises a task's memory limit. The field is always `memoryMax`: memory
+ * Returns the environment field that raises a task's memory limit. For a built-in job it is always `memoryMax`: memory
  * oversubscription is enabled, so it also raises a limit that was set by `memory` alone.
  */
 export function findMemoryLimitField(job: string, task: string): string | undefined {
-  // A single-container service (contracts/services.ts) names its task after its job, so derive its `resources` key from
-  // the job name.
+  if (job.startsWith(DECLARED_SERVICE_PREFIX)) return `services.${job.slice(DECLARED_SERVICE_PREFIX.length)}.memory`;
+  // A task that is named after its job has the job's key in `resources`.
   const key =
     task === job
       ? job.replace(/^gvfx-/, "").replace(/-(.)/g, (_, letter) => letter.toUpperCase())
       : RESOURCE_KEYS[`${job}/${task}`];
   return key && `resources.${key}.memoryMax`;
+}
+
+/** Returns whether Nomad itself caused the exit that is the event at `index`. */
+export function wasStoppedByNomad(events: readonly TaskEvent[], index: number): boolean {
+  const types = events.slice(0, index).map(({ Type }) => Type);
+  return types.slice(types.lastIndexOf("Started") + 1).some((type) => STOP_EVENTS.includes(type));
 }
 
 /**
@@ -68,9 +75,7 @@ export function findOomKills({ ID, JobID, NodeName, TaskStates }: Allocation): O
     return (Events ?? []).flatMap(({ Type, Time = 0, Details }, index) => {
       if (Type !== "Terminated") return [];
       const confirmed = Details?.oom_killed === "true";
-      const stopped = types
-        .slice(types.lastIndexOf("Started", index) + 1, index)
-        .some((type) => STOP_EVENTS.includes(type));
+      const stopped = wasStoppedByNomad(Events ?? [], index);
       if (!confirmed && (stopped || Details?.exit_code !== SIGKILL_EXIT_CODE)) return [];
       const restarted = types.includes("Started", index);
       return [

@@ -2,6 +2,7 @@
  * Enforces a trading halt, which is recorded both in Consul and in the app's kill switch. Sets whichever of the two is
  * missing, keeps the kill switch on, and notifies the operator of each halt and resume. Never ends a halt.
  */
+import { describeKeyHolders } from "../../contracts/trading";
 import {
   PLACEHOLDER_TRADING_AGENT_CONFIG_ID,
   findActiveHalt,
@@ -87,8 +88,9 @@ export class TradingHaltEnforcer {
   /**
    * Notifies the operator once when trading is halted, and once when it resumes. A halt is not a critical alert,
    * because the operator ordered it.
+   * @param keyHolders The jobs whose orders the halt cannot stop.
    */
-  announce(): void {
+  announce(keyHolders: readonly string[] = []): void {
     const { record, memory } = this;
     // Without an active halt, use the halt record from Consul, because a halt may have been ordered and resumed between
     // two checks.
@@ -101,8 +103,9 @@ export class TradingHaltEnforcer {
       const update = { change: resumed ? "resolved" : "new", pages: [{ id: kind, revision: 1 }] } as const;
       this.pages.notify({ kind, severity: resumed ? "info" : "warning", summary, facts }, update);
     };
+    const remaining = ["Open positions stay open.", ...describeKeyHolders(keyHolders)].join(" ");
     if (memory.announced?.since !== halt.since || (this.halt && memory.announced.resumed))
-      notify(false, `Trading was halted: ${halt.reason}. Open positions stay open. To resume: gvfx trading resume`);
+      notify(false, `Trading was halted: ${halt.reason}. ${remaining} To resume: gvfx trading resume`);
     if (!this.halt && !memory.announced?.resumed)
       notify(true, `Trading was resumed. The halt's reason was: ${halt.reason}`);
   }

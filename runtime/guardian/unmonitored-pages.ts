@@ -6,9 +6,10 @@ import type { GuardianConfig } from "./config";
 import type { PageStore } from "./paging/store";
 
 function isMonitored(id: string, settings: GuardianConfig): boolean {
-  const { periodicJobs, declaredJobs = {}, prometheus, systemJobs, givenUpJobs } = settings;
+  const { periodicJobs, declaredJobs = {}, prometheus, systemJobs, givenUpJobs, services = [] } = settings;
   const [type, name] = id.split(":");
   if (type === "job") return [...systemJobs.ids, ...givenUpJobs.ids].includes(name);
+  if (type === "service") return services.some((service) => service.name === name);
   if (type === "failed-run") return name in periodicJobs || declaredJobs[name]?.paused === false;
   if (type === "measured") return name in (prometheus?.rules ?? {});
   if (type === "prometheus") return prometheus !== undefined;

@@ -9,7 +9,8 @@ import { requireLab } from "../systems/connect";
 import { listLabMachines, type LabMachineDefinition } from "../systems/lab/machines";
 import { createLabClients } from "../systems/lab/clients";
 import type { NomadAllocation } from "../systems/nomad/client";
-import { selectTask, resolveJobName, runningTasks } from "../health/logs-and-exec/tasks";
+import { selectTask, runningTasks } from "../health/logs-and-exec/tasks";
+import { resolveJobName, type JobSections } from "../systems/nomad/job-names";
 import { declareExitCodes } from "../command/exit-codes";
 import { declareModes, refuseFlags } from "../command/modes";
 
@@ -47,11 +48,12 @@ export function buildDockerExecArguments(
   { node, task, terminal }: ExecOptions,
   machines: readonly LabMachineDefinition[],
   allocations: readonly NomadAllocation[],
+  env: JobSections = {},
 ): string[] {
   const exec = ["exec", terminal ? "-it" : "-i"];
   const machine = machines.find((candidate) => candidate.name === name);
   if (machine) return [...exec, machine.container, ...command];
-  const job = resolveJobName(name);
+  const job = resolveJobName(name, env);
   if (!job)
     throw new Error(
       `nothing in the lab is named ${name}; machines: ${machines.map((it) => it.name).join(", ")}; jobs are named gvfx-..., see: npm run gvfx -- lab status`,
@@ -88,9 +90,9 @@ export function registerExecCommand(lab: Command, environment: () => Environment
           const machines = listLabMachines(env, section);
           const isMachine = machines.some((machine) => machine.name === name);
           if (isMachine) refuseFlags(exec, ["--node", "--task"], "a machine");
-          const running = isMachine || !resolveJobName(name) ? [] : await allocations(env, section);
+          const running = isMachine || !resolveJobName(name, env) ? [] : await allocations(env, section);
           return engine.runInteractive(
-            buildDockerExecArguments(name, command, { ...choice, terminal: terminal ?? false }, machines, running),
+            buildDockerExecArguments(name, command, { ...choice, terminal: terminal ?? false }, machines, running, env),
           );
         },
       ),

@@ -12,7 +12,7 @@ import { createLabClients } from "../systems/lab/clients";
 import type { NomadClient } from "../systems/nomad/client";
 import { printJobLogs } from "../health/logs-and-exec/job-logs";
 import { SYSTEMD_UNITS_WITH_VIEWABLE_LOGS, parseLineCount } from "../health/logs-and-exec/options";
-import { resolveJobName } from "../health/logs-and-exec/tasks";
+import { resolveJobName } from "../systems/nomad/job-names";
 
 type SystemdLogUnit = (typeof SYSTEMD_UNITS_WITH_VIEWABLE_LOGS)[number];
 

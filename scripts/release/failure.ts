@@ -1,4 +1,5 @@
 /** Identifies the job whose log explains why a release failed. */
+import { DECLARED_SERVICE_PREFIX } from "../../contracts/declared-services";
 import { JOBS } from "../../contracts/services";
 import { parseFailedJobs } from "../systems/nomad/failed-deployments";
 import { RunFailed } from "../systems/run";
@@ -27,6 +28,7 @@ export class ReleaseCheckFailed extends Error {
 
 /** Returns the job that a smoke check tests. */
 export function findCheckedJob(id: string): string {
+  if (id.startsWith(DECLARED_SERVICE_PREFIX)) return id;
   if (WORKER_CHECK_IDS.includes(id) || id.startsWith(MISSING_FUNCTION)) return JOBS.worker;
   return id === "rl-health" ? JOBS.rlService : id === "frontend" ? JOBS.frontend : JOBS.api;
 }

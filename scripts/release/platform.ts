@@ -21,7 +21,7 @@ import { describeMissingSecrets } from "../deploy/secrets";
 import { deployOneStack } from "../deploy/stacks";
 import { formatCertificateRenewalWarning } from "../keys/rotation/certificates";
 import { openConsulOnlyClaimClient } from "../procedure/open-claims";
-import type { CheckResult } from "../health/acceptance/result";
+import { runAcceptanceChecks, type CheckResult } from "../health/acceptance/result";
 import { DEPLOYED_BY_DATA_MOVE_MARKER, openReleaseHistory, type AppImages } from "../systems/app/release-history";
 import type { CommandContext } from "../systems/command-context";
 import type { NomadTokenAccessLevel } from "../systems/connection";
@@ -48,6 +48,7 @@ import { measureErrorRates, watchErrorRate } from "./error-rate";
 import { createConvexFunctionOperations } from "./functions";
 import { ReleaseImageBuilder } from "./images";
 import { listPreReleaseFailingCheckIds } from "./market-data-checks";
+import { listServiceChecks } from "./service-checks";
 import { pullImages } from "../deploy/images/pull";
 import { checkWorkerStable, WORKER_STABLE_CHECK_ID } from "./worker-checks";
 import type { ReleaseOperations } from "./operations";
@@ -92,7 +93,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     new NomadApi({ ...connection.nomad(role), leaderTimeout: NOMAD_LEADER_TIMEOUT });
   const readWorkers = (): Promise<AllocationListEntry[]> => openNomad("reader").allocations(JOBS.worker);
   const readJobs = async (): Promise<AppJobImages[]> => {
-    const jobs = await readAppJobImages(openNomad("reader"));
+    const jobs = await readAppJobImages(openNomad("reader"), env);
     if (jobs) return jobs;
     throw new ProblemError(
       "app-not-deployed",
@@ -100,8 +101,15 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       `the app stack is not deployed\nA release can only update an app that is already running.\nFix: ${gvfx} deploy`,
     );
   };
-  const runAllChecks = async (since?: number): Promise<CheckResult[]> => [
+  const runSmokeChecks = async (since?: number): Promise<CheckResult[]> => [
     ...(await runReleaseSmokeChecks(connection, readWorkers, signal, since)),
+    ...(await runAcceptanceChecks(
+      listServiceChecks(env, (job) => openNomad("reader").allocations(job), since),
+      signal,
+    )),
+  ];
+  const runAllChecks = async (since?: number): Promise<CheckResult[]> => [
+    ...(await runSmokeChecks(since)),
     ...(await runMarketDataReportChecks(connection, readWorkers, signal)),
   ];
   /**
@@ -226,7 +234,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     },
     runSmokeChecks(failing, after) {
       const runOnce = (): Promise<CheckResult[]> =>
-        after === "release" ? runAllChecks(deployBegan) : runReleaseSmokeChecks(connection, readWorkers, signal);
+        after === "release" ? runAllChecks(deployBegan) : runSmokeChecks();
       return waitForSmokeChecks(runOnce, failing, { signal });
     },
   };

@@ -2,6 +2,7 @@
  * Clients for the two mechanisms that halt trading: the gateways and the app's kill switch. Each client connects only
  * when it is used, so a failure of one never blocks the other.
  */
+import { listKeyHolders } from "../../contracts/key-holders";
 import { describeUnfinishedClaims } from "../procedure/claims";
 import { openConsulOnlyClaimClient } from "../procedure/open-claims";
 import { gvfxInvocation } from "../command/invocation";
@@ -39,6 +40,8 @@ export interface KillSwitchDatabaseAccess {
 export interface TradingHaltClients {
   readonly store: HaltStore;
   readonly gateways: readonly GatewayHaltClient[];
+  /** The jobs that neither mechanism stops, according to the environment file. @default none */
+  readonly keyHolders?: readonly string[];
   /** Returns the databases that have a kill switch. Until the data is migrated, legacy and Nomad each have one. */
   listDatabases(dataMoved: boolean): readonly KillSwitchDatabaseAccess[];
   /** Returns a message for each unfinished operation, such as a restore, during which trading must not resume. */
@@ -70,6 +73,7 @@ export function createTradingHaltClients(connection: Connection): TradingHaltCli
   const { name, clients: viaSql } = createDirectSqlKillSwitchAccess(connection);
   return {
     store: createConsulHaltStore(connection),
+    keyHolders: listKeyHolders(env),
     gateways: env.nodes.map(({ name: node, tailnetAddress }) => ({
       node,
       tailnetAddress,

@@ -1,4 +1,5 @@
 /** Formats the state of a trading halt for the operator. */
+import { describeKeyHolders } from "../../contracts/trading";
 import { parseKillSwitchReason, type TradingHalt } from "../../runtime/guardian/halt-record";
 import { RECONCILE_RUNBOOK_PATH } from "../../runtime/shared/position-comparison";
 import { formatTable, pluralize } from "../command/format";
@@ -27,6 +28,12 @@ export function formatHaltHeadline(state: TradingHaltState): string {
     open: "Trading is not halted.",
     unknown: "Whether trading is halted could not be checked.",
   }[judgeTradingHalt(state)];
+}
+
+/** Returns a warning about the jobs whose orders the halt cannot stop, unless trading is open. */
+export function formatKeyHolderWarning(state: TradingHaltState): string[] {
+  if (judgeTradingHalt(state) === "open") return [];
+  return describeKeyHolders(state.keyHolders ?? []).map((warning) => `Warning: ${warning}`);
 }
 
 /** Lists the halt mechanisms (the gateway, the app's kill switch) that are not confirmed to be blocking orders. */
@@ -67,7 +74,7 @@ function formatReport(
     ...gateways.map((gateway) => [`gateway on ${gateway.node}`, formatGateway(gateway)]),
     ...killSwitches.map((killSwitch) => [`${killSwitch.database} kill switch`, formatKillSwitch(killSwitch)]),
   ];
-  return [headline, ...formatTable(rows), ...advice].join("\n");
+  return [headline, ...formatTable(rows), ...formatKeyHolderWarning(state), ...advice].join("\n");
 }
 
 function adviseOnPartialHalt(state: TradingHaltState): string[] {

@@ -50,6 +50,7 @@ const captureConsulError = (request: Promise<StoredHalt>): Promise<ConsulResult>
   request.catch((error: unknown) => ({ error: firstErrorLine(error) }));
 
 function buildTradingState(
+  { keyHolders = [] }: TradingHaltClients,
   consul: ConsulResult,
   gateways: readonly GatewayHaltState[],
   killSwitches: readonly KillSwitchState[],
@@ -62,6 +63,7 @@ function buildTradingState(
       "error" in consul ? { state: "unknown", ...consul } : { state: record?.state === "halted" ? "halted" : "open" },
     gateways,
     killSwitches,
+    ...(keyHolders.length > 0 && { keyHolders }),
   };
 }
 
@@ -79,7 +81,7 @@ export async function readTradingState(access: TradingHaltClients, known?: Consu
   const killSwitches = await Promise.all(
     databases.map((database) => runKillSwitchAction(database, { kind: "read" }, interruptedAfter)),
   );
-  return buildTradingState(consul, await gateways, killSwitches);
+  return buildTradingState(access, consul, await gateways, killSwitches);
 }
 
 /** Like {@link readTradingState}, but returns undefined without further requests if Consul has no halt. */
@@ -133,7 +135,7 @@ export async function haltTrading(
   const enabled = states.find(({ state }) => state === "on");
   // If Consul shows that the data has been migrated, legacy and Nomad share one kill switch, so report only that one.
   // If both were reported, the legacy host's stopped API would make the halt look incomplete.
-  return buildTradingState(consul, await draining, consul.dataMoved && enabled ? [enabled] : states);
+  return buildTradingState(access, consul, await draining, consul.dataMoved && enabled ? [enabled] : states);
 }
 
 function awaitGateway(
@@ -219,5 +221,5 @@ export async function resumeTrading(
     Promise.all(access.gateways.map((gateway) => awaitGateway(access, gateway, "open", timeouts))),
     Promise.all(databases.map((database) => runKillSwitchAction(database, { kind: "clear" }))),
   ]);
-  return buildTradingState(stored, gateways, killSwitches);
+  return buildTradingState(access, stored, gateways, killSwitches);
 }

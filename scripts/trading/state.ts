@@ -47,6 +47,8 @@ export interface TradingHaltState {
   readonly consul: { readonly state: "halted" | "open" | "unknown"; readonly error?: string };
   readonly gateways: readonly GatewayHaltState[];
   readonly killSwitches: readonly KillSwitchState[];
+  /** The operator's jobs that hold the exchange's key, whose orders a halt cannot stop. Absent if there is none. */
+  readonly keyHolders?: readonly string[];
 }
 
 /**

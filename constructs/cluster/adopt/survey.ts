@@ -3,6 +3,7 @@
  * adopted. Used by the foundation stack and the CLI.
  */
 import { compareVersions, oldestUpgradableVersion } from "../../../contracts/versions";
+import { listFixedPorts } from "../../../contracts/fixed-ports";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import { shellCode } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
@@ -46,7 +47,9 @@ export function adoptionSettings(env: Environment, name: string, root: string = 
     datacenter: nomad.datacenter,
     namespace: nomad.namespace,
     nomad_data: root + nomad.dataDir,
-    static_ports: [...Object.values(env.ports), ...(env.metrics ? [env.metrics.port] : [])].join(" "),
+    static_ports: listFixedPorts(env)
+      .map(({ port }) => port)
+      .join(" "),
     nomad_version: versions.nomad.version,
     oldest_nomad_version: compareVersions(upgradable, OLDEST_VERSION) > 0 ? upgradable : OLDEST_VERSION,
     kept: root + ADOPTION_STATE_DIR,

@@ -51,8 +51,8 @@ const AFTERMATH_MS = 360_000;
  * `hides` an alert must precede the rules that list that alert in `by`.
  */
 export const INHIBITION_RULES: readonly InhibitionRule[] = [
-  { by: PLANNED, hides: [...STOPPED_APP, "outage:service:*"] },
-  { by: ["silenced-node"], hides: [...STOPPED_APP, "backup:incomplete:fallback"] },
+  { by: PLANNED, hides: [...STOPPED_APP, "outage:service:*", "service:*"] },
+  { by: ["silenced-node"], hides: [...STOPPED_APP, "service:*", "backup:incomplete:fallback"] },
   { by: ["planned-downtime", "trading-halt"], hides: ["outage:kill-switch"] },
   { by: ["outage:consul"], hides: [...outages("service:*", "api", "frontend", "rl-service"), "measured:NodeAway:*"] },
   { by: outages(...INGESTION, "api"), hides: ["outage:data"] },

@@ -11,6 +11,7 @@ import { NomadApi } from "../../systems/nomad/api";
 import { NomadClient } from "../../systems/nomad/client";
 import { findDeadAllocations, formatDeadAllocation } from "../../systems/nomad/dead-allocations";
 import { formatFailedDeployment, findFailedDeployment } from "../../systems/nomad/failed-deployments";
+import { resolveJobName } from "../../systems/nomad/job-names";
 import { formatRecentOomKills } from "../../systems/nomad/oom-kills";
 import { findJobProblems } from "./job-problems";
 
@@ -31,7 +32,8 @@ export function explainFailedDeploymentCommand(environment: () => Environment, i
       run(async ({ env, connection, write }, jobs: readonly string[]) => {
         const endpoint = connection.nomad("reader");
         const nomad = new NomadApi(endpoint);
-        const requestedJobs: readonly string[] = jobs.length > 0 ? jobs : listDeployedJobNames(env);
+        const requestedJobs: readonly string[] =
+          jobs.length > 0 ? jobs.map((name) => resolveJobName(name, env) ?? name) : listDeployedJobNames(env);
         const [deployments, deaths, allocations] = await Promise.all([
           Promise.all(requestedJobs.map((job) => findFailedDeployment(nomad, job))),
           Promise.all(

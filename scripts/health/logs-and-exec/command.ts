@@ -5,11 +5,13 @@ import type { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory } from "../../systems/command-context";
 import type { CommandIo } from "../../command/io";
+import { errorMessage } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
 import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
 import { declareModes, refuseFlags } from "../../command/modes";
 import type { Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
+import { resolveJobName } from "../../systems/nomad/job-names";
 import { NomadTaskLogs } from "../../systems/nomad/task-logs";
 import { runInteractive, runScript, type SshTarget } from "../../systems/ssh";
 import { printJobLogs } from "./job-logs";
@@ -17,7 +19,7 @@ import { SYSTEMD_UNITS_WITH_VIEWABLE_LOGS, parseLineCount, parsePattern, parseSi
 import type { RunOnNode } from "./search/container";
 import { JobLogSearch, type JobSearchContext } from "./search/job";
 import { searchJournal } from "./search/journal";
-import { selectTask, resolveJobName, runningTasks } from "./tasks";
+import { belongsToJob, selectTask, runningTasks } from "./tasks";
 
 export interface LogsAndExecDependencies extends CommandIo {
   /** Whether the session is interactive. @default whether standard input and output are a terminal */
@@ -99,7 +101,7 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
           const tail = flags.tail ?? (searching ? DEFAULT_SEARCH_TAIL : DEFAULT_TAIL);
           const gvfx = gvfxInvocation(env.name);
           const status = `${gvfx} status`;
-          const place = resolveNodeOrJob(env, name);
+          const place = await resolveNodeOrJob(env, name, () => nomad(connection, "reader"));
           if ("job" in place) refuseFlags(logs, ["--unit"], "a job");
           const runOnNode: RunOnNode = async (node, command, onLine) =>
             script(connection.machine(node), buildKillOnSshDisconnectScript(command), onLine, signal);
@@ -168,7 +170,7 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
           command: string[],
           choice: { readonly node?: string; readonly task?: string },
         ) => {
-          const place = resolveNodeOrJob(env, name);
+          const place = await resolveNodeOrJob(env, name, () => nomad(connection, "reader"));
           if ("node" in place) {
             refuseFlags(exec, ["--node", "--task"], "a node");
             return attach(connection.machine(place.node), command, terminal);
@@ -196,14 +198,27 @@ wait $it; status=$?; kill $watch; exit $status; }
 `;
 }
 
-/** Resolves a name to an app node or a job. @throws Error listing the nodes if it is neither */
-function resolveNodeOrJob(env: Environment, name: string): { readonly node: string } | { readonly job: string } {
+/**
+ * Resolves a name to an app node or a job. Only Nomad knows the jobs that main.ts adds.
+ * @throws Error listing the nodes if it is neither
+ */
+async function resolveNodeOrJob(
+  env: Environment,
+  name: string,
+  nomad: () => Pick<NomadClient, "allocations">,
+): Promise<{ readonly node: string } | { readonly job: string }> {
   if (env.nodes.some((node) => node.name === name)) return { node: name };
   const job = resolveJobName(name, env);
   if (job) return { job };
+  let unread = "";
+  try {
+    if ((await nomad().allocations()).some(({ jobId }) => belongsToJob(jobId, name))) return { job: name };
+  } catch (error) {
+    unread = `Nomad could not be searched for a job that main.ts adds: ${errorMessage(error).split("\n")[0]}\n`;
+  }
   const nodes = env.nodes.map((node) => node.name).join(", ");
   throw new Error(
-    `"${name}" is neither a job nor an app node of "${env.name}"\n` +
+    `"${name}" is neither a job nor an app node of "${env.name}"\n${unread}` +
       `Nothing was read or run.\nFix: name a node (${nodes}), or a job listed by: ${gvfxInvocation(env.name)} status`,
   );
 }

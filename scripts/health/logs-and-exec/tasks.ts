@@ -1,6 +1,4 @@
 /** Locates a job's running tasks: their nodes and Docker containers. */
-import { JOB_RECORDS, type JobName, listDeclaredJobs } from "../../../contracts/services";
-import type { Environment } from "../../../environments/schema";
 import type { NomadAllocation } from "../../systems/nomad/client";
 
 interface NamedNode {
@@ -53,13 +51,6 @@ export function containerName(task: string, allocation: string): string {
 
 function taskSortKey({ job, node, task, allocation }: RunningTask): string {
   return [job, node.name, task, allocation].join(" ");
-}
-
-/** Resolves a full or short job name, such as "gvfx-api" or "api". Returns undefined for an unknown name. */
-export function resolveJobName(name: string, env: Pick<Environment, "app"> = {}): JobName | undefined {
-  return [...JOB_RECORDS, ...listDeclaredJobs(env)]
-    .map(({ job }) => job)
-    .find((job) => job === name || job === `gvfx-${name}`);
 }
 
 /** Returns the first task that matches the --node and --task options. @throws Error listing the valid choices */

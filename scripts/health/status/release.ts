@@ -56,6 +56,7 @@ export async function readReleaseStatus(connection: Connection): Promise<Observe
       const endpoint = connection.nomad("reader");
       return readAppJobImages(
         new NomadApi({ ...endpoint, transport: { ...endpoint.transport, ...STATUS_REQUEST_OPTIONS } }),
+        env,
       );
     }),
     tryQuery(async () => openReleaseHistory(connection).read()),

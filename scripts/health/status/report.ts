@@ -1,5 +1,6 @@
 /** Types for a platform's observed state, and pure functions that derive its problems. */
 import type { SuggestedCommandLines } from "../../systems/connection";
+import { DECLARED_SERVICE_PREFIX } from "../../../contracts/declared-services";
 import { JOBS } from "../../../contracts/services";
 import type { Duration } from "../../../contracts/units";
 import { suggestSkewFix, type VersionSkew } from "../../../runtime/shared/version-skew";
@@ -109,9 +110,12 @@ const isDeployed = ({ kind }: JobStatus): boolean => kind !== "";
 export function assessJobs({ nomad, consul, expected }: ObservedPlatform): JobStatus[] {
   if ("error" in nomad) return [];
   const failing = "value" in consul ? consul.value.failingAllocations : new Set<string>();
-  return nomad.value.jobs.map((job) =>
-    evaluateJobHealth(job, failing, job.id === JOBS.backupStream ? 1 : expected.nodes.length),
-  );
+  const countNodes = ({ id, allocations }: ObservedJob): number => {
+    if (expected.jobs.includes(id)) return id === JOBS.backupStream ? 1 : expected.nodes.length;
+    // A system job that main.ts adds may be constrained to some of the nodes.
+    return Math.max(1, new Set(allocations.filter(({ desired }) => desired === "run").map(({ node }) => node)).size);
+  };
+  return nomad.value.jobs.map((job) => evaluateJobHealth(job, failing, countNodes(job)));
 }
 
 /** Returns the platform's problems, each with a command that helps to fix it. */
@@ -151,6 +155,8 @@ function listJobPages(
 ): string[] {
   if (healthy > 0 && healthy >= desired) return [];
   const lacking = expected.nodes.filter((node) => !allocations.some((it) => it.node === node && it.healthy));
+  if (id.startsWith(DECLARED_SERVICE_PREFIX))
+    return [`job:${id}`, `service:${id.slice(DECLARED_SERVICE_PREFIX.length)}`];
   const service = id.replace(/^gvfx-/, "");
   return [
     ...(kind === "system" ? lacking.map((node) => `job:${id}:${node}`) : [`job:${id}`]),
@@ -195,8 +201,10 @@ function colocatedReplicaProblems(
   const takes = ({ name, status, eligible, draining }: NomadNode): boolean =>
     expected.nodes.includes(name) && status === "ready" && eligible && !draining;
   if ("error" in nomad || nomad.value.nodes.filter(takes).length < 2) return [];
+  // A job that main.ts adds is placed as the operator wrote it.
+  const shouldSpread = (id: string): boolean => expected.jobs.includes(id) && !expected.together?.includes(id);
   return jobs.flatMap(({ id, desired, problem, allocations: [first, ...others] }) =>
-    desired > 1 && !problem && !expected.together?.includes(id) && others.every(({ node }) => node === first.node)
+    desired > 1 && !problem && shouldSpread(id) && others.every(({ node }) => node === first.node)
       ? [
           {
             what: `${id}: all replicas run on ${first.node}, so losing that node would take the service down`,

@@ -1,6 +1,6 @@
 /** Evaluates and formats the trading halt's state and the automated trading agent's runs for `gvfx status`. */
 import { judgeTradingHalt, type TradingHaltState } from "../../trading/state";
-import { formatHaltHeadline, listUnconfirmedHaltMechanisms } from "../../trading/format-halt";
+import { formatHaltHeadline, formatKeyHolderWarning, listUnconfirmedHaltMechanisms } from "../../trading/format-halt";
 import type { StatusProblem } from "./report";
 import { describeTradingAgentRun } from "../../../runtime/guardian/agent-runs";
 import type { TradingAgentStatus } from "../../trading/agent";
@@ -13,7 +13,9 @@ export function findTradingHaltProblems(trading: TradingHaltState | undefined): 
 }
 
 export function formatTradingHalt(trading: TradingHaltState | undefined): string[] {
-  return trading && ["halted", "partial"].includes(judgeTradingHalt(trading)) ? [formatHaltHeadline(trading)] : [];
+  return trading && ["halted", "partial"].includes(judgeTradingHalt(trading))
+    ? [formatHaltHeadline(trading), ...formatKeyHolderWarning(trading)]
+    : [];
 }
 
 /** Returns a problem for each trading agent run that the app paused. A run that an operator paused is not a problem. */

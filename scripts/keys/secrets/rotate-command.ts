@@ -1,7 +1,8 @@
 /** Defines `gvfx secrets rotate` and `gvfx secrets restart`. */
 import type { Command } from "commander";
 import type { Secret, SecretDeclarations } from "../../../contracts/secrets";
-import { JOB_RECORDS, type JobName, listDeclaredJobs } from "../../../contracts/services";
+import type { JobName } from "../../../contracts/services";
+import { listKnownJobs, resolveJobName } from "../../systems/nomad/job-names";
 import type { CommandActionFactory } from "../../systems/command-context";
 import { EXIT_CODE } from "../../command/exit-codes";
 import { declareModes } from "../../command/modes";
@@ -124,9 +125,10 @@ export function addRestartCommand(
     .argument("<job...>", "for example gvfx-api; the worker is restarted with a handover")
     .addOption(createContinueWithoutClaimOption())
     .action(
-      run(async (task, jobs: readonly string[], { yes }: { readonly yes: boolean }) => {
+      run(async (task, names: readonly string[], { yes }: { readonly yes: boolean }) => {
         const { connection, logError } = task;
-        const known: string[] = [...JOB_RECORDS, ...listDeclaredJobs(task.env)].map(({ job }) => job);
+        const known: string[] = listKnownJobs(task.env);
+        const jobs = names.map((name) => resolveJobName(name, task.env) ?? name);
         const unknown = jobs.filter((job) => !known.includes(job));
         if (unknown.length > 0)
           throw new Error(

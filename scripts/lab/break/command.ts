@@ -32,6 +32,7 @@ interface BreakCommandDependencies extends CommandIo {
 /** Creates a fault injector for the local lab. */
 export function createLabFaultInjector(env: Environment, lab: Lab, engine = new DockerClient()): FaultInjector {
   return new FaultInjector({
+    env,
     engine,
     machines: listLabMachines(env, lab),
     network: lab.network.name,

@@ -36,6 +36,7 @@ import {
   buildRemoveChainScript,
   buildRemoveDelayScript,
 } from "./network";
+import type { JobSections } from "../../systems/nomad/job-names";
 import { CONSUL_SERVERS_TARGET, NOMAD_SERVERS_TARGET, resolveFaultTargets, type FaultTarget } from "./targets";
 
 export const FAULT_ACTIONS = [
@@ -65,6 +66,8 @@ export interface NomadJobOperations {
 
 interface FaultInjectorProps extends NetworkNamespaceRunnerProps {
   readonly machines: readonly LabMachineDefinition[];
+  /** Makes the environment's own jobs and services valid targets. @default only the built-in jobs */
+  readonly env?: JobSections;
   /** Access to Nomad jobs. Undefined until Nomad is deployed; faults can then target only machines. */
   readonly jobs: NomadJobOperations | undefined;
   /**
@@ -125,7 +128,7 @@ export class FaultInjector {
         : undefined;
     const injections = (
       await Promise.all(
-        resolveFaultTargets(names, this.props.machines).map(async (target) =>
+        resolveFaultTargets(names, this.props.machines, this.props.env).map(async (target) =>
           (await this.planInjections(action, target, options)).map((injection) =>
             injection.record && group(target)
               ? { ...injection, record: { ...injection.record, group: group(target) } }
@@ -168,7 +171,8 @@ export class FaultInjector {
   ): Promise<FaultRecord[]> {
     const { names, entries } = which;
     const known =
-      names && new Set([...names, ...resolveFaultTargets(names, this.props.machines).map(({ name }) => name)]);
+      names &&
+      new Set([...names, ...resolveFaultTargets(names, this.props.machines, this.props.env).map(({ name }) => name)]);
     const chosen = this.activeFaults
       .read()
       .filter((entry) =>

@@ -1,7 +1,7 @@
 /** Resolves command-line names to fault targets: a machine, a group of machines, the Nomad quorum, or a job. */
-import { JOBS, type JobName } from "../../../contracts/services";
+import type { JobName } from "../../../contracts/services";
 import type { LabMachineDefinition } from "../../systems/lab/machines";
-import { resolveJobName } from "../../health/logs-and-exec/tasks";
+import { listKnownJobs, resolveJobName, type JobSections } from "../../systems/nomad/job-names";
 
 export type FaultTarget =
   | { readonly kind: "machine"; readonly name: string; readonly machine: LabMachineDefinition }
@@ -17,6 +17,7 @@ export const NOMAD_SERVERS_TARGET = "nomad-servers";
 export function resolveFaultTargets(
   names: readonly string[],
   machines: readonly LabMachineDefinition[],
+  env: JobSections = {},
 ): FaultTarget[] {
   const unknown: string[] = [];
   const targets = names.flatMap((name): FaultTarget[] => {
@@ -27,7 +28,7 @@ export function resolveFaultTargets(
         .filter(({ role }) => role === "consul")
         .map((server) => ({ kind: "machine", name: server.name, machine: server }));
     if (name === NOMAD_SERVERS_TARGET) return [{ kind: "nomad-servers", name }];
-    const job = resolveJobName(name);
+    const job = resolveJobName(name, env);
     if (job) return [{ kind: "job", name: job }];
     unknown.push(name);
     return [];
@@ -37,7 +38,7 @@ export function resolveFaultTargets(
       `nothing in the lab is named ${unknown.join(", ")}, and nothing was done. ` +
         `Machines: ${machines.map(({ name }) => name).join(", ")}. ` +
         `Groups: ${CONSUL_SERVERS_TARGET}, ${NOMAD_SERVERS_TARGET}. ` +
-        `Jobs: ${Object.values(JOBS).join(", ")}`,
+        `Jobs: ${listKnownJobs(env).join(", ")}`,
     );
   return targets.filter((target, index) => targets.findIndex(({ name }) => name === target.name) === index);
 }

@@ -1,16 +1,10 @@
 /** Reads which images the app's jobs are registered with, and which ones their allocations run. */
 import { z } from "zod";
+import { DECLARED_SERVICE_PREFIX, type WithServices } from "../../../contracts/declared-services";
 import type { AppImageRole } from "../../../contracts/images";
 import { listJobRecords } from "../../../contracts/services";
 import type { NomadApi } from "./api";
 
-/**
- * Maps each long-running app job to the image it uses. Periodic jobs are omitted: they pick up a new image at their
- * next run.
- */
-const ROLE_BY_JOB: Readonly<Record<string, AppImageRole>> = Object.fromEntries(
-  listJobRecords({}).flatMap(({ job, appImage, runs }) => (appImage && runs !== "periodic" ? [[job, appImage]] : [])),
-);
 const FINISHED_DEPLOYMENT_STATUSES = ["successful", "failed", "cancelled"];
 
 export interface AppJobImages {
@@ -29,14 +23,25 @@ const versionsSchema = z.object({
   Versions: z.array(
     z.object({
       Version: z.number(),
-      TaskGroups: z.array(z.object({ Tasks: z.array(z.object({ Config: z.object({ image: z.string() }) })) })),
+      TaskGroups: z.array(
+        z.object({
+          Tasks: z.array(
+            z.object({ Lifecycle: z.object({}).nullish(), Config: z.object({ image: z.string().optional() }) }),
+          ),
+        }),
+      ),
     }),
   ),
 });
 
-/** Returns the images of the app's jobs, with the API's first; undefined if one of the jobs does not exist. */
+/**
+ * Returns the images of the app's long-running jobs, with the API's first, and of the deployed services that have an
+ * `appImage`. Periodic jobs are omitted: they pick up a new image at their next run.
+ * @returns undefined if one of the app's own jobs does not exist
+ */
 export async function readAppJobImages(
   nomad: Pick<NomadApi, "read" | "allocations" | "latestDeployment">,
+  { services }: WithServices,
 ): Promise<AppJobImages[] | undefined> {
   const readJob = async ([job, role]: [string, AppImageRole]): Promise<AppJobImages | undefined> => {
     // Read the deployment before the allocations, so that a finished deployment is never paired with stale allocations.
@@ -44,9 +49,10 @@ export async function readAppJobImages(
     const allocations = await nomad.allocations(job);
     const found = await nomad.read(`/v1/job/${job}/versions?diffs=false`, `Nomad's versions of ${job}`);
     if (found === undefined) return undefined;
-    const digests = versionsSchema
-      .parse(found)
-      .Versions.map(({ Version, TaskGroups }) => [Version, TaskGroups[0].Tasks[0].Config.image.split("@")[1]] as const);
+    const digests = versionsSchema.parse(found).Versions.map(({ Version, TaskGroups }) => {
+      const main = TaskGroups[0].Tasks.find(({ Lifecycle }) => !Lifecycle);
+      return [Version, main?.Config.image?.split("@")[1] ?? ""] as const;
+    });
     return {
       job,
       role,
@@ -60,6 +66,11 @@ export async function readAppJobImages(
         })),
     };
   };
-  const jobs = await Promise.all(Object.entries(ROLE_BY_JOB).map(readJob));
-  return jobs.every((job) => job !== undefined) ? jobs : undefined;
+  const roles = listJobRecords({ services }).flatMap(({ job, appImage, runs }): [string, AppImageRole][] =>
+    appImage && runs !== "periodic" ? [[job, appImage]] : [],
+  );
+  const jobs = await Promise.all(roles.map(readJob));
+  // A release may be the first deploy of a service.
+  const isDeployed = roles.every(([job], at) => jobs[at] || job.startsWith(DECLARED_SERVICE_PREFIX));
+  return isDeployed ? jobs.filter((job) => job !== undefined) : undefined;
 }

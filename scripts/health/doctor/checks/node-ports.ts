@@ -1,5 +1,6 @@
 /** Checks that the ports that the platform needs on a node are free, and not used by the legacy deployment. */
 import { FOREIGN_AGENT_FIX } from "../../../../constructs/cluster/apply/ownership";
+import { listDeclaredServices } from "../../../../contracts/declared-services";
 import { CLUSTER_PORTS } from "../../../../contracts/services";
 import { hasExistingConsul, type Environment } from "../../../../environments/schema";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../command/outcome";
@@ -55,14 +56,17 @@ function tcpAndUdp(use: Omit<RequiredPort, "protocol">): RequiredPort[] {
   return (["tcp", "udp"] as const).map((protocol) => ({ protocol, ...use }));
 }
 
-function publishedPorts({ ports }: Environment, node: ProbedNode): [service: string, port: number][] {
+function publishedPorts({ ports, services }: Environment, node: ProbedNode): [service: string, port: number][] {
   const { frontend, api, rlService, postgres, objectstore, convex, convexSite } = ports;
-  return Object.entries({
+  const declared = listDeclaredServices({ services }).flatMap(({ name, hostPort, volume }): [string, number][] =>
+    hostPort === undefined || (volume && !node.holdsData) ? [] : [[`services.${name}`, hostPort]],
+  );
+  return Object.entries<number>({
     frontend,
     api,
     "rl-service": rlService,
     ...(node.holdsData ? { postgres, objectstore, convex, "convex-site": convexSite } : {}),
-  });
+  }).concat(declared);
 }
 
 /**

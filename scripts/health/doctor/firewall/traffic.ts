@@ -1,4 +1,5 @@
 /** Lists the packets that a node's firewall must accept, including those of bridges that the first deploy creates. */
+import { listServicePorts } from "../../../../contracts/fixed-ports";
 import { CLUSTER_PORTS, EGRESS_NETWORK, NOMAD_DYNAMIC_PORTS } from "../../../../contracts/services";
 import type { Environment } from "../../../../environments/schema";
 import { requiredPorts } from "../checks/node-ports";
@@ -77,7 +78,7 @@ export function listPacketsFirewallMustAccept(
   const outbound = containers.flatMap((container) =>
     [
       ...peers.flatMap(({ source: destination }) =>
-        [...published, tcp(env.ports.postgres), tcp(env.ports.convex)].map((service) => ({
+        [...published, ...[env.ports.postgres, env.ports.convex, ...listServicePorts(env)].map(tcp)].map((service) => ({
           ...service,
           destination,
           outInterface: tailnet,
