@@ -16,6 +16,7 @@ import { readEnvironmentImageLock } from "../../environments/files";
 import { gvfxInvocation } from "../command/invocation";
 import { createLockedApplyRunner } from "../deploy/claim";
 import { checkStackDependencies } from "../deploy/dependencies";
+import type { PlannedChange } from "../deploy/diff/plan";
 import type { ImageBuildCliFlags } from "../deploy/images/build";
 import { describeMissingSecrets } from "../deploy/secrets";
 import { deployOneStack } from "../deploy/stacks";
@@ -33,6 +34,7 @@ import { readAppJobImages, type AppJobImages } from "../systems/nomad/app-images
 import { readEarliestCertificateExpiry } from "../systems/nomad/certificates";
 import type { AllocationListEntry } from "../systems/nomad/schemas";
 import { replaceFile } from "../systems/replace-file";
+import { listPrerequisites } from "../systems/terraform/manifest";
 import { synthesizeCached } from "../systems/terraform/synth-cache";
 import { Terraform } from "../systems/terraform/terraform";
 import { confirm as confirmWithOperator, type Consent } from "../command/confirm";
@@ -73,6 +75,9 @@ export const releasesFolder = (environment: string): string => join(".gvfx", env
 
 const toLockEntries = (images: AppImages): Map<ImageRole, LockedImage> =>
   new Map(APP_IMAGE_ROLES.map((role) => [role, images[role]]));
+
+const changesJobWithImage = ({ type, after }: PlannedChange, images: AppImages): boolean =>
+  type === "nomad_job" && APP_IMAGE_ROLES.some((role) => String(after.jobspec).includes(images[role].digest));
 
 export function createReleaseOperations(context: CommandContext, options: PlatformReleaseOptions): ReleaseOperations {
   const { env, connection, write, logError, signal } = context;
@@ -138,8 +143,8 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       if (renewal) write(renewal);
       await refuseUnfinishedDataWork();
       await new ConvexInstance(convex).tables();
-      await synthesizeCached(env);
-      const { refused } = await checkStackDependencies(env, ["foundation", "data-plane"], terraform);
+      const before = listPrerequisites((await synthesizeCached(env)).stacks, "app").filter((stack) => stack !== "lab");
+      const { refused } = await checkStackDependencies(env, before, terraform);
       if (refused.length > 0) throw new Error(`${refused.join("; ")}\nNothing was changed.\nFix: ${gvfx} deploy`);
     },
     async readDeployedImages() {
@@ -203,6 +208,8 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
         // Deploy only the app stack: a release has already checked the other stacks, and a rollback must not need them.
         alone: true,
         isRelease: true,
+        // Nobody confirms an automatic rollback, and main.ts may have been edited since the release was confirmed.
+        only: confirm ? undefined : (change) => changesJobWithImage(change, images),
         write: (text) => write(text.replace(/^(?=.)/gm, "  ")),
         signal,
       });
