@@ -55,6 +55,11 @@ test.each<[string, string, string | Buffer]>([
     "eu.ts",
     `import { lab } from "tv-goldviewfx-platform/environments/lab";\nexport const other = 1;\nexport default { ...lab, ...${json} };`,
   ],
+  [
+    "TypeScript that imports an example from the root export",
+    "eu.ts",
+    `import { staging } from "tv-goldviewfx-platform";\nexport default { ...${json}, protect: staging.protect };`,
+  ],
 ])("an environment is loaded from %s", (_what, name, content) => {
   const file = written(name, content);
   expect(loadEnvironment(file)).toMatchObject({

@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { RUNS_IN_SOURCE_CHECKOUT } from "../../../environments/source-root";
 import { describeTypeScriptConflict } from "../../systems/terraform/typescript-version";
 
+const FAST_APP = "node node_modules/tv-goldviewfx-platform/scripts/synth.cjs";
 const MAIN = `import { declareStacks, runApp } from "tv-goldviewfx-platform";
 
 runApp((app, environment) => {
@@ -19,5 +20,7 @@ export function describeProjectSetup(): string[] {
     "main.ts does not declare the platform's stacks. Put this in place of its `new App()` and `app.synth()`:",
     ...MAIN.split("\n").map((line) => line && `  ${line}`),
   ];
-  return [...(lacksPlatform ? main : []), ...describeTypeScriptConflict()];
+  const usesTsNode = readFileSync("cdktf.json", "utf8").includes("ts-node");
+  const faster = `For a faster synth, without type checks, set "app" in cdktf.json to "${FAST_APP}".`;
+  return [...(lacksPlatform ? main : []), ...describeTypeScriptConflict(), ...(usesTsNode ? [faster] : [])];
 }
