@@ -47,6 +47,7 @@ const SLOW = [
 const SCHEDULED_PROGRAMS = [
   "app-preload/telegram-lock.",
   "build/project-review.",
+  "build/package-install.",
   "cluster/port-guard.programs.",
   "cluster/quiet-week.",
   "command/npm-versions.",

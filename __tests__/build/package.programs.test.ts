@@ -1,9 +1,11 @@
 /** The platform as a package in a separate folder, installed from the files that npm packs. */
 import { execFileSync, spawnSync } from "node:child_process";
 import {
+  cpSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  readFileSync,
   realpathSync,
   rmSync,
   statSync,
@@ -12,7 +14,8 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
-import { dependencies, name, version } from "../../package.json";
+import { dependencies, name, peerDependencies, version } from "../../package.json";
+import { OWN_FILES, OWN_STACKS, writeFiles } from "./support/cdktf-project";
 
 const folder = realpathSync(mkdtempSync(join(tmpdir(), "gvfx-package-")));
 const installed = join(folder, "node_modules", name);
@@ -32,7 +35,7 @@ beforeAll(() => {
     mkdirSync(dirname(path), { recursive: true });
     symlinkSync(target, path);
   };
-  for (const dependency of Object.keys(dependencies))
+  for (const dependency of Object.keys({ ...dependencies, ...peerDependencies }))
     link(join(folder, "node_modules", dependency), resolve("node_modules", dependency));
   link(join(folder, "node_modules", ".bin", "gvfx"), join(installed, "scripts", "gvfx.mjs"));
   writeFileSync(join(folder, "package.json"), "{}");
@@ -42,16 +45,23 @@ beforeAll(() => {
   );
 });
 
-/** Runs the executable that npx would start. */
-function gvfx(args: readonly string[], GVFX_ENV?: string) {
+function run(program: string, args: readonly string[], cwd = folder, GVFX_ENV?: string) {
   const { PATH, HOME, TMPDIR, NODE_OPTIONS, JEST_WORKER_ID } = process.env;
-  const { status, stdout, stderr } = spawnSync(join(folder, "node_modules/.bin/gvfx"), args, {
-    cwd: folder,
+  const { status, stdout, stderr } = spawnSync(program, args, {
+    cwd,
     env: { PATH, HOME, TMPDIR, NODE_OPTIONS, JEST_WORKER_ID, GVFX_ENV },
     encoding: "utf8",
   });
   return { status, stdout, stderr: stderr.trim() };
 }
+
+/** Runs the executable that npx would start. */
+const gvfx = (args: readonly string[], GVFX_ENV?: string, cwd = folder) =>
+  run(join(folder, "node_modules/.bin/gvfx"), args, cwd, GVFX_ENV);
+
+test("lib/ matches the sources", () => {
+  expect(run(process.execPath, ["scripts/build/library.mjs", "--check"], ".")).toMatchObject({ status: 0, stderr: "" });
+});
 
 test("the npm package contains no tests and no CI configuration", () => {
   const files = readdirSync(installed, { recursive: true, encoding: "utf8" });
@@ -114,4 +124,76 @@ test("in a project without a .gitignore, git stages no state, plan or unpacked k
   }
   git("add", "-A", "--", ".", ":!node_modules", ":!*.tgz", ":!dist");
   expect(git("ls-files")).toBe("environments/production.ca.pem\nmy.ts\npackage.json\n");
+});
+
+test("Node loads each module of the manual's public API, with and without .ts, as one instance", () => {
+  const manual = readFileSync("docs/guides/upgrading.md", "utf8");
+  const rows = [...manual.matchAll(/^\| `([\w/-]+)\.ts` \| (.*?) \|/gm)];
+  const imports = rows.flatMap(([, module, names]) =>
+    (module === "index" ? [name] : [`${name}/${module}`, `${name}/${module}.ts`]).flatMap((from) =>
+      [...names.split("types")[0].matchAll(/`(\w+)`/g)].map(([, exported]) => [from, exported]),
+    ),
+  );
+  expect(imports).toContainEqual([`${name}/stacks/platform.ts`, "declareStacks"]);
+  const script = `const seen = {};
+    for (const [from, name] of ${JSON.stringify(imports)}) {
+      const value = (await import(from))[name];
+      if (value === undefined || (seen[name] ??= value) !== value) console.log(from, name);
+    }`;
+  expect(run(process.execPath, ["--input-type=module", "-e", script])).toEqual({ status: 0, stdout: "", stderr: "" });
+});
+
+describe("in a project with the settings of cdktf's template", () => {
+  const template = resolve("node_modules/@cdktf/cli-core/templates/typescript");
+  let project: string;
+  const setApp = (app: string): void => writeFiles(project, { "cdktf.json": JSON.stringify({ app }) });
+  const listStacks = (): string[] => readdirSync(join(project, "cdktf.out/stacks")).sort();
+
+  beforeEach(() => {
+    project = mkdtempSync(join(folder, "project-"));
+    cpSync(join(template, "tsconfig.json"), join(project, "tsconfig.json"));
+    writeFiles(project, OWN_FILES);
+  });
+  afterEach(() => rmSync(project, { recursive: true }));
+
+  test("tsc reports nothing, and gvfx runs the compiled main.js with the project's cdktf", () => {
+    const types = ["--types", "node", "--typeRoots", resolve("node_modules/@types")];
+    expect(run(resolve("node_modules/.bin/tsc"), types, project)).toEqual({ status: 0, stdout: "", stderr: "" });
+    setApp("node main.js");
+    expect(gvfx(["preview"], undefined, project)).toMatchObject({ status: 0 });
+    expect(listStacks()).toEqual(OWN_STACKS);
+  });
+
+  test("the package's synth.cjs runs the project's main.ts", () => {
+    expect(run(process.execPath, [join(installed, "scripts/synth.cjs")], project)).toMatchObject({ status: 0 });
+    expect(listStacks()).toEqual(OWN_STACKS);
+  });
+
+  test("with the template's main.ts, init changes no file of the project, and prints a main.ts that works", () => {
+    const main = readFileSync(join(template, "main.ts"), "utf8").replace("{{ $base }}", "mine");
+    writeFiles(project, { "main.ts": main });
+    setApp(`node ../node_modules/${name}/scripts/synth.cjs`);
+    expect(gvfx(["preview"], undefined, project)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining("does not declare the platform's stacks"),
+    });
+    const { stdout } = gvfx(["init"], undefined, project);
+    expect(readFileSync(join(project, "main.ts"), "utf8")).toBe(main);
+    writeFiles(project, { "main.ts": /^  import [^]*^  \}\);$/m.exec(stdout)![0] });
+    expect(gvfx(["preview"], undefined, project)).toMatchObject({ status: 0 });
+  });
+
+  test("if ts-node fails beside TypeScript 7, gvfx names the version to install", () => {
+    // Doubles of the two packages.
+    writeFiles(project, {
+      "node_modules/typescript/package.json": '{ "version": "7.0.0" }',
+      "node_modules/ts-node/package.json": '{ "version": "10.9.2" }',
+      "node_modules/ts-node/index.js": "process.exit(1);",
+    });
+    setApp("node node_modules/ts-node main.ts");
+    expect(gvfx(["preview"], undefined, project)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining("Fix: npm install --save-dev typescript@5"),
+    });
+  });
 });
