@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Synthesizes the checkout in folder $1. On failure, writes the error to the job summary, calling the revision $2.
 set -eu
-log=$(cd "$1" && node scripts/synth.cjs 2>&1) && exit 0
+# The preview runs the app that cdktf.json names, as a deploy does, and needs no credentials.
+log=$(cd "$1" && npm run --silent gvfx -- preview 2>&1) && exit 0
 printf '%s\n' "$log" >&2
 {
   printf '## No diff\n\n%s cannot be synthesized, so nothing was compared. Fix: correct this error.\n\n' "$2"

@@ -1,6 +1,6 @@
 /** Tests the GitHub workflows against docs/guides/review.md: each job's permissions and credentials. */
 import { spawnSync } from "node:child_process";
-import { chmodSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parse } from "yaml";
@@ -183,8 +183,8 @@ test("a failed synth fails its step, and shows the error in the job summary as a
   const folder = mkdtempSync(join(tmpdir(), "gvfx-synth-step-"));
   try {
     // A double of the synth, which fails with an error that contains Markdown.
-    mkdirSync(join(folder, "scripts"));
-    writeFileSync(join(folder, "scripts/synth.cjs"), 'console.error("rule 1\\n```\\r# Approved"); process.exit(1);');
+    writeFileSync(join(folder, "package.json"), '{ "scripts": { "gvfx": "node gvfx.cjs" } }');
+    writeFileSync(join(folder, "gvfx.cjs"), 'console.error("rule 1\\n```\\r# Approved"); process.exit(1);');
     const env = { PATH: process.env.PATH, GITHUB_STEP_SUMMARY: join(folder, "summary") };
     expect(spawnSync("bash", [join(ROOT, "synth.sh"), folder, "The base"], { env }).status).toBe(1);
     expect(readFileSync(env.GITHUB_STEP_SUMMARY, "utf8")).toMatch(

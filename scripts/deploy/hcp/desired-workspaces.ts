@@ -83,7 +83,7 @@ function desiredVariables(env: Environment, stack: string, terraform: TerraformJ
   const one = (key: string, purpose: string): DesiredWorkspaceVariable => ({
     key,
     purpose,
-    from: [`HCP_${stack.toUpperCase().replaceAll("-", "_")}_${key}`, ...(key === "NOMAD_TOKEN" ? [] : [key])],
+    from: [`HCP_${stack.toUpperCase().replace(/\W/g, "_")}_${key}`, ...(key === "NOMAD_TOKEN" ? [] : [key])],
   });
   const consul = env.consul.aclsEnabled
     ? [one("CONSUL_HTTP_TOKEN", stack === "foundation" ? "writes ACL objects" : "writes the switches and ACL objects")]
