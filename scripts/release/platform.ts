@@ -38,6 +38,7 @@ import { listPrerequisites } from "../systems/terraform/manifest";
 import { synthesizeCached } from "../systems/terraform/synth-cache";
 import { Terraform } from "../systems/terraform/terraform";
 import { confirm as confirmWithOperator, type Consent } from "../command/confirm";
+import { synthesizeCandidate } from "./candidate";
 import type { AppSourceCodeReader } from "./app-source";
 import {
   createGatewayErrorRateSources,
@@ -198,7 +199,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       };
       const approved = await deployOneStack({ ...env, images: { ...env.images, lockFile } }, "app", {
         terraform,
-        synthesize: synthesizeCached,
+        synthesize: (candidate) => synthesizeCandidate(candidate, images),
         lackedSecrets: (_, jobs) => describeMissingSecrets(connection, jobs),
         consent,
         async underClaim(_, apply) {
