@@ -14,18 +14,18 @@ export const providedVolumesRule: JobRule = {
   ],
   check(job, _secrets, environment) {
     const declared = listHostVolumes(environment ?? {});
-    return checkEachGroup(job, ({ Volumes = {}, Tasks = [] }) => [
-      ...Object.values(Volumes).map(
+    return checkEachGroup(job, ({ Volumes, Tasks }) => [
+      ...Object.values(Volumes ?? {}).map(
         (volume) =>
           volume?.Type !== "csi" &&
           !declared.includes(volume?.Source ?? "") &&
           `no node declares the host volume ${JSON.stringify(volume?.Source)}, so the job could never be placed. ` +
             `Fix: make it a block of services with a volume, or use one of ${declared.join(", ")}`,
       ),
-      ...Tasks.flatMap(({ Name, VolumeMounts = [] }) =>
-        VolumeMounts.map(
+      ...(Tasks ?? []).flatMap(({ Name, VolumeMounts }) =>
+        (VolumeMounts ?? []).map(
           ({ Volume = "" }) =>
-            !Object.hasOwn(Volumes, Volume) &&
+            !Object.hasOwn(Volumes ?? {}, Volume) &&
             `task ${Name} mounts ${JSON.stringify(Volume)}, which is not among the group's volumes. Fix: add it to them`,
         ),
       ),

@@ -127,6 +127,21 @@ describeUnless(missing, "the backup of the services' volumes, as one history", (
     expect([platform.guard("cache").status, readdirSync(platform.volume("cache"))]).toEqual([0, []]);
   });
 
+  test("the staging repository is recreated after its folder was removed, as the guide advises for a damaged one", () => {
+    rmSync(join(minio.folder, "data/gvfx-volumes"), { recursive: true });
+    expect(platform.stage()).toMatchObject({ status: 0 });
+  });
+
+  test.each([
+    ["error: open /v/tmp: no such file or directory", 0],
+    ["error: read /v/state: input/output error", 1],
+  ])("a snapshot that skips a file fails, unless the service has deleted that file: %s", (error, status) => {
+    const report = `printf '%s\\n' '${error}' 'Warning: at least one source file could not be read' >&2; exit 3`;
+    platform.backup.intercept("restic", `case " $* " in *" backup "*) ${report} ;; esac`);
+    expect(platform.stage().status).toBe(status);
+    platform.backup.intercept("restic", "");
+  });
+
   test("a snapshot that would fill the data node's disk fails, and one that cannot reach S3 warns", () => {
     expect(platform.stage({ RESERVE_MIB: "999999999" })).toMatchObject({
       status: 1,

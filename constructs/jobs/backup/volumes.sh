@@ -59,13 +59,13 @@ carry() {
 
 # Warns of each volume whose newest local snapshot is late. A new volume counts from the run that first saw it.
 warn_of_late_volumes() {
-  seen=$BACKUP_MOUNT/volumes-seen
+  seen=$BACKUP_MOUNT/volumes-seen late_seconds=@@LATE_SECONDS@@
   for name in $VOLUME_SERVICES; do grep -s "^$name " "$seen" || echo "$name $(date +%s)"; done >"$steps/volumes-seen"
   cp "$steps/volumes-seen" "$seen"
   while read -r name since; do
     newest=$(newest_volume local "$name")
     for time in $since ${newest% *}; do
-      [ "$time" -gt "$(horizon)" ] || [ $(($(date +%s) - time)) -ge @@LATE_SECONDS@@ ] || continue 2
+      [ "$time" -gt "$(horizon)" ] || [ $(($(date +%s) - time)) -ge "$late_seconds" ] || continue 2
     done
     echo "the backup of the volume of $name is late. Fix: docs/guides/backup.md#volumes-of-services"
   done <"$steps/volumes-seen" >>"$steps/stream-warning"

@@ -31,7 +31,7 @@ export class MinioServer {
   readonly root = client(MINIO_KEYS.MINIO_ROOT_USER, MINIO_KEYS.MINIO_ROOT_PASSWORD);
   url = "";
   process: ChildProcess | undefined;
-  private readonly folder = mkdtempSync(join(tmpdir(), "gvfx-minio-"));
+  readonly folder = mkdtempSync(join(tmpdir(), "gvfx-minio-"));
 
   /** @param queueLength number of events that MinIO queues for a listener before it drops new ones */
   constructor(private readonly queueLength: number) {}

@@ -8,6 +8,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, w
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text as readAll } from "node:stream/consumers";
+import { listDeclaredServices } from "../../../../contracts/declared-services";
 import { UNPINNED_IMAGES } from "../../../../contracts/images";
 import { port } from "../../../../contracts/units";
 import { silentProgress } from "../../../../scripts/command/progress";
@@ -57,8 +58,13 @@ export interface TwoNodes {
  * Sets up two nodes of which server-2 is lost, so no repository or secret is available.
  * @param onStop called for each job that is stopped
  * @param pinnedTo node that the data plane's registered jobs name
+ * @param base the environment, whose services are registered like the data plane's jobs
  */
-export function twoNodes(onStop: (job: string) => unknown = () => undefined, pinnedTo = "server-1"): TwoNodes {
+export function twoNodes(
+  onStop: (job: string) => unknown = () => undefined,
+  pinnedTo = "server-1",
+  base = environment,
+): TwoNodes {
   const folder = mkdtempSync(join(tmpdir(), "gvfx-two-nodes-"));
   for (const each of ["server-1", "server-2", "engine", "programs"]) mkdirSync(join(folder, each));
   for (const [name, double] of [
@@ -69,8 +75,8 @@ export function twoNodes(onStop: (job: string) => unknown = () => undefined, pin
   // A double of the image's server, which is only asked for its version.
   writeFileSync(join(folder, "programs/postgres"), "#!/bin/sh\necho 'postgres (PostgreSQL) 17.6'\n", { mode: 0o755 });
   const env = {
-    ...environment,
-    nodes: environment.nodes.map((node) => ({ ...node, volumesRoot: join(folder, node.name) })),
+    ...base,
+    nodes: base.nodes.map((node) => ({ ...node, volumesRoot: join(folder, node.name) })),
   };
   const stopped = new Set<string>();
   const calls: string[] = [];
@@ -87,7 +93,14 @@ export function twoNodes(onStop: (job: string) => unknown = () => undefined, pin
     objectstore: () => Promise.reject(new Error("Vault was asked")),
     jobs: () => ({
       facts: async () =>
-        ["gvfx-postgres", "gvfx-objectstore", "gvfx-convex", "gvfx-api", "gvfx-worker"].map((id) => ({
+        [
+          "gvfx-postgres",
+          "gvfx-objectstore",
+          "gvfx-convex",
+          "gvfx-api",
+          "gvfx-worker",
+          ...listDeclaredServices(base).map(({ job }) => job),
+        ].map((id) => ({
           id,
           state: stopped.has(id) ? ("stopped" as const) : ("running" as const),
           node: /api|worker/.test(id) ? undefined : pinnedTo,
