@@ -1,10 +1,11 @@
 import { JOB_RULES, jobViolations } from "../../constructs/guardrails/rules";
 import { JOB_KEYS } from "../../contracts/services";
+import { environment } from "../jobs/support/example-environment";
 import { DEFECTS } from "./support/defects";
 import { BATCH, lease, planted, rendered, TASK, type Edits } from "./support/job-edits";
 
 test.each(JOB_KEYS)("the job %s passes every guardrail rule", (key) => {
-  expect(jobViolations(rendered(key))).toEqual([]);
+  expect(jobViolations(rendered(key), undefined, environment)).toEqual([]);
 });
 
 test("a nightly batch job passes every rule without services, update and reschedule policies", () => {
@@ -16,7 +17,7 @@ test("a nightly batch job passes every rule without services, update and resched
 });
 
 test.each(DEFECTS)("the rule %s reports the planted defect: %s", (rule, _defect, key, edits) => {
-  const found = jobViolations(planted(key, edits));
+  const found = jobViolations(planted(key, edits), undefined, environment);
   expect(found.filter((message) => message.startsWith(`[${rule}]`)).length).toBeGreaterThan(0);
 });
 

@@ -13,6 +13,7 @@ import {
   type UnvalidatedJob,
 } from "./rule";
 import { secretsFromStoreRule } from "./secrets";
+import { distinctPortsRule, providedPortsRule } from "./ports";
 import { providedVolumesRule } from "./volumes";
 import { readsOnlyOwnVariablesRule, singleWorkerRule, workerOnlyEnvRule } from "./worker";
 
@@ -112,6 +113,8 @@ export const JOB_RULES: readonly JobRule[] = [
     ],
   },
   providedVolumesRule,
+  providedPortsRule,
+  distinctPortsRule,
   secretsFromStoreRule,
   {
     id: "pinned-images",

@@ -6,7 +6,7 @@ import type { Environment } from "../schema";
 import type { ValidationFinding } from "./finding";
 
 /** Returns the user of each port on the app nodes, apart from the services. */
-function mapPlatformPorts({ ports, metrics, nodes, witness, consul, legacy }: Environment): Map<number, string> {
+export function mapNodePorts({ ports, metrics, nodes, witness, consul, legacy }: Environment): Map<number, string> {
   const portOf = (url: string): number => Number(new URL(url).port || (url.startsWith("https:") ? 443 : 80));
   const hasLegacy = legacy.host.node !== undefined && !legacy.retired;
   const hasLegacyConvex = hasLegacy && new URL(legacy.convexUrl).hostname === legacy.host.tailnetAddress;
@@ -25,7 +25,7 @@ function mapPlatformPorts({ ports, metrics, nodes, witness, consul, legacy }: En
 export function validateServicePorts(env: Environment): ValidationFinding[] {
   if (!env.services) return [];
   const { min, max } = NOMAD_DYNAMIC_PORTS;
-  const users = mapPlatformPorts(env);
+  const users = mapNodePorts(env);
   return listDeclaredServices(env).flatMap(({ name, hostPort }) => {
     if (hostPort === undefined) return [];
     const user = users.get(hostPort);

@@ -20,6 +20,8 @@ import {
 
 const WORKER_PROGRAM = ["run", "src/jobs/worker.ts"];
 
+const STATIC_PORTS = `${GROUP}.Networks.0.ReservedPorts`;
+
 export const DEFECTS: readonly (readonly [rule: string, defect: string, key: JobKey, edits: Edits])[] = [
   ["valid-fields", "a field of the job that Nomad does not know", "api", { Contraints: [] }],
   ["valid-fields", "a field in another case, which Nomad takes", "worker", { [`${GROUP}.count`]: 2 }],
@@ -521,4 +523,19 @@ export const DEFECTS: readonly (readonly [rule: string, defect: string, key: Job
     { [`${GROUP}.Volumes.data.Source`]: "gvfx-svc-redis" },
   ],
   ["provided-volumes", "a mount without a volume", "postgres", { [`${GROUP}.Volumes`]: undefined }],
+  ["provided-ports", "a static port that the environment lacks", "postgres", { [`${STATIC_PORTS}.0.Value`]: 6379 }],
+  [
+    "provided-ports",
+    "a static port in a task's resources",
+    "api",
+    { [`${TASK}.Resources.Networks`]: [{ ReservedPorts: [{ Label: "own", Value: 6379 }] }] },
+  ],
+  ["distinct-ports", "the port of another job of the platform", "postgres", { [`${STATIC_PORTS}.0.Value`]: 3000 }],
+  ["distinct-ports", "the port of a node's agent", "postgres", { [`${STATIC_PORTS}.0.Value`]: 4646 }],
+  [
+    "distinct-ports",
+    "one static port twice",
+    "gateway",
+    { [`${STATIC_PORTS}.0.Value`]: 3000, [`${STATIC_PORTS}.1.Value`]: 3000 },
+  ],
 ];

@@ -7,6 +7,7 @@ import { POSITIONS_PATH } from "../../../../contracts/positions";
 import { GatewayRolloutDouble } from "../../support/gateway-rollout";
 import { ConsulKvDouble } from "../../../consul/support/kv-double";
 import { KEYS, type Answer, type Items } from "../../support/doubles";
+import type { ServiceDouble } from "./service";
 import type { SimulatedClock, SimulatedRequest } from "./process";
 
 /** Nomad's limit for the keys and values of one variable. */
@@ -25,6 +26,7 @@ export class PlatformDouble {
   /** The worker's problems, by ID. */
   problems: Record<string, string> = {};
   readonly gateway = new GatewayRolloutDouble();
+  readonly services: ServiceDouble[] = [];
   stateWrites = 0;
   private dataAt: number;
   private silentSince: string | undefined;
@@ -61,12 +63,17 @@ export class PlatformDouble {
   }
 
   private answerConsul(method: string, path: string, body: string): Answer {
+    if (path.startsWith("/v1/health/service/")) return this.answerService(path);
     if (path.startsWith("/v1/health/node/")) return this.answerNodeChecks(path.slice("/v1/health/node/".length));
     const { now } = this.clock;
     this.kv.set(KEYS.workerLease, "", this.has("worker") ? undefined : "7d1f");
     const claim = { kind: "restore", by: "operator", run: "r", beat: now, downtime: { until: "2100-01-01" } };
     this.kv.set(KEYS.claims, this.has("downtime") ? JSON.stringify([claim]) : "[]");
     return this.kv.answer({ method, path, body });
+  }
+
+  private answerService(path: string): Answer {
+    return this.services.map((service) => service.answer(path)).find(Boolean) ?? { status: 404 };
   }
 
   private answerNodeChecks(node: string): Answer {
@@ -123,6 +130,7 @@ export class PlatformDouble {
       const gateway = this.has("outdated-gateway") ? new GatewayRolloutDouble().leaveOutdated() : this.gateway;
       return gateway.answer(path);
     }
+    if (path.startsWith("/v1/job/gvfx-svc-")) return this.answerService(path);
     if (path !== "/v1/allocations") return { status: 404 };
     if (!target.includes("resources=true")) {
       const failed = this.has("rehearsal-run");
