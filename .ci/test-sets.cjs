@@ -111,6 +111,7 @@ module.exports = {
     rollout: sharedLab("postgres", "rollout", "upgrade"),
     rotation: sharedLab("rotation"),
     changes: ownLab("changes"),
+    extend: ownLab("extend"),
     "earlier-release": ownLab("earlier-release"),
     programs: { script: "test:programs", only: SCHEDULED_PROGRAMS, except: APP_PROGRAMS },
     "first-run": { script: "test:programs", only: FIRST_RUN },

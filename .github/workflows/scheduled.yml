@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        set: [total-loss, app-nodes-lost, runbooks, data-loss, aging, paging, faults, data, cutover, platform, rollout, rotation, changes, earlier-release, programs, first-run, existing, app-images, release, app-work, exchange, positions, market-data, real-convex]
+        set: [total-loss, app-nodes-lost, runbooks, data-loss, aging, paging, faults, data, cutover, platform, rollout, rotation, changes, extend, earlier-release, programs, first-run, existing, app-images, release, app-work, exchange, positions, market-data, real-convex]
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         # A test runs the lease programs of earlier releases.

@@ -7,7 +7,7 @@ module.exports = {
   // Each excluded test needs a separate lab, and has its own npm script.
   testMatch: [
     "**/*.e2e.test.ts",
-    "!**/{lifecycle,existing-machines,data-loss,app-nodes-lost,total-loss,real-convex,app-work,exchange,positions,changes,earlier-release}.e2e.test.ts",
+    "!**/{lifecycle,existing-machines,data-loss,app-nodes-lost,total-loss,real-convex,app-work,exchange,positions,changes,extend,earlier-release}.e2e.test.ts",
   ],
   // All tests share one lab, which is created before the first test and destroyed after the last.
   globalSetup: "<rootDir>/__tests__/e2e/support/lab-setup.ts",

@@ -262,6 +262,14 @@ export const GUIDE_PARTS = {
       ...pick(codeBlocksIn(section("Read Convex's data")), { openConvex: "http://CONVEX_ADDRESS" }),
     };
   },
+  extend: (env: Environment) =>
+    pick(stepsIn(readSection(env, "docs/guides/extend.md", "Add a service")), {
+      pin: "images resolve",
+      grant: "deploy foundation",
+      putSecret: "secrets put",
+      deploy: "deploy`",
+      readLog: " logs ",
+    }),
   "data-move": (env: Environment) =>
     pick(codeBlocksIn(readSection(env, "docs/guides/data-move.md", "Load an archived table")), { load: "ARCHIVE" }),
   restore: (env: Environment) => ({ login: readSection(env, "docs/guides/restore.md", "Credentials") }),
