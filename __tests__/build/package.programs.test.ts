@@ -131,7 +131,7 @@ test("Node loads each module of the manual's public API, with and without .ts, a
   const rows = [...manual.matchAll(/^\| `([\w/-]+)\.ts` \| (.*?) \|/gm)];
   const imports = rows.flatMap(([, module, names]) =>
     (module === "index" ? [name] : [`${name}/${module}`, `${name}/${module}.ts`]).flatMap((from) =>
-      [...names.split("types")[0].matchAll(/`(\w+)`/g)].map(([, exported]) => [from, exported]),
+      [...names.matchAll(/`(\w+)`/g)].map(([, exported]) => [from, exported]),
     ),
   );
   expect(imports).toContainEqual([`${name}/stacks/platform.ts`, "declareStacks"]);
@@ -160,12 +160,15 @@ describe("in a project with the settings of cdktf's template", () => {
     const types = ["--types", "node", "--typeRoots", resolve("node_modules/@types")];
     expect(run(resolve("node_modules/.bin/tsc"), types, project)).toEqual({ status: 0, stdout: "", stderr: "" });
     setApp("node main.js");
-    expect(gvfx(["preview"], undefined, project)).toMatchObject({ status: 0 });
+    expect(gvfx(["preview"], undefined, project)).toMatchObject({ status: 0, stderr: "" });
     expect(listStacks()).toEqual(OWN_STACKS);
   });
 
   test("the package's synth.cjs runs the project's main.ts", () => {
-    expect(run(process.execPath, [join(installed, "scripts/synth.cjs")], project)).toMatchObject({ status: 0 });
+    expect(run(process.execPath, [join(installed, "scripts/synth.cjs")], project)).toMatchObject({
+      status: 0,
+      stderr: "",
+    });
     expect(listStacks()).toEqual(OWN_STACKS);
   });
 
@@ -180,7 +183,7 @@ describe("in a project with the settings of cdktf's template", () => {
     const { stdout } = gvfx(["init"], undefined, project);
     expect(readFileSync(join(project, "main.ts"), "utf8")).toBe(main);
     writeFiles(project, { "main.ts": /^  import [^]*^  \}\);$/m.exec(stdout)![0] });
-    expect(gvfx(["preview"], undefined, project)).toMatchObject({ status: 0 });
+    expect(gvfx(["preview"], undefined, project)).toMatchObject({ status: 0, stderr: "" });
   });
 
   test("if ts-node fails beside TypeScript 7, gvfx names the version to install", () => {

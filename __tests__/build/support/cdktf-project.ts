@@ -25,10 +25,25 @@ runApp((app, environment) => {
     value     = "witness"
   }
   group "whoami" {
+    network {
+      port "http" {
+        to = 80
+      }
+    }
+    service {
+      provider = "nomad"
+      port     = "http"
+      check {
+        type     = "tcp"
+        interval = "10s"
+        timeout  = "2s"
+      }
+    }
     task "whoami" {
       driver = "docker"
       config {
-        image = "traefik/whoami:v1.11.0"
+        image = "traefik/whoami@sha256:${"1".repeat(64)}"
+        ports = ["http"]
       }
       resources {
         cpu    = 50
