@@ -6,7 +6,6 @@ import type { Allocation, Job } from "../shared/nomad-types";
 import { describeAllocationFailure } from "./allocations";
 import type { ProcedureClaimTracker } from "./claims";
 import type { ClockAndLogger } from "./clock-and-logger";
-import type { GuardianCredentials } from "./config";
 import { wasStoppedByNomad } from "./oom-kills";
 import type { AlertCondition } from "./paging/conditions";
 import type { PageStore } from "./paging/store";
@@ -31,7 +30,7 @@ export interface MonitoredService {
 
 interface Sources {
   readonly nomad: NomadClient;
-  readonly consul: GuardianCredentials["consul"];
+  readonly consul: { readonly address: string; readonly token: string };
   readonly claims: ProcedureClaimTracker;
 }
 

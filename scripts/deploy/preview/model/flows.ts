@@ -134,7 +134,7 @@ function jobFlows(env: Environment, spec: JobSpec, specs: readonly JobSpec[]): N
   const found: NetworkFlow[] = [];
   const domain = env.consul.domain.replace(/\./g, "\\.");
   for (const [, , name, port] of text.matchAll(
-    new RegExp(`(^|[^a-z0-9-])_?(gvfx-[a-z-]+)(?:\\._tcp)?\\.service\\.${domain}(?:(?::| port=)(\\d+))?`, "gm"),
+    new RegExp(`(^|[^a-z0-9-])_?(gvfx-[a-z0-9-]+)(?:\\._tcp)?\\.service\\.${domain}(?:(?::| port=)(\\d+))?`, "gm"),
   )) {
     const target = specs.find((other) => other.group.services.some((service) => service.name === name));
     if (!target || target.id === from) continue;
