@@ -57,7 +57,8 @@ function npm([verb, ...args]: readonly string[]): string | undefined {
  * without its dependencies.
  */
 function cdktf([verb, ...args]: readonly string[]): string | undefined {
-  if (!["deploy", "destroy", "diff", "get", "list", "synth"].includes(verb)) return `cdktf has no command ${verb}`;
+  if (!["deploy", "destroy", "diff", "get", "init", "list", "synth"].includes(verb))
+    return `cdktf has no command ${verb}`;
   const stacks = args.filter((arg) => !arg.startsWith("-"));
   const alone =
     stacks.some((stack) => stack !== "*" && stack !== "foundation") &&

@@ -17,7 +17,7 @@ export function describeProjectSetup(): string[] {
   const lacksPlatform =
     existsSync("main.ts") && !/\b(declareStacks|tv-goldviewfx-platform)\b/.test(readFileSync("main.ts", "utf8"));
   const main = [
-    "main.ts does not declare the platform's stacks. Put this in place of its `new App()` and `app.synth()`:",
+    "main.ts does not declare the platform's stacks. Replace its content with this, and keep any stacks of your own:",
     ...MAIN.split("\n").map((line) => line && `  ${line}`),
   ];
   const usesTsNode = readFileSync("cdktf.json", "utf8").includes("ts-node");
