@@ -31,6 +31,11 @@ function listCommandPaths({ Config = {} }: UnvalidatedTask): string[] {
     .map((word) => posix.join(String(Config.work_dir ?? ""), word));
 }
 
+/** Returns the commands that Nomad can start in a running task. */
+function listOtherCommands(task: UnvalidatedTask): unknown[] {
+  return [readOtherField(task, "Actions"), (task.Templates ?? []).map((it) => readOtherField(it, "ChangeScript"))];
+}
+
 const runsWorker = (task: UnvalidatedTask): boolean => namesEntryPoint([task, listCommandPaths(task)]);
 
 /** Job blocks that make Nomad run a job more than once. */
@@ -104,7 +109,7 @@ function entryPointViolations(job: UnvalidatedJob): string[] {
         ]
       : []),
     ...checkEachTask(job, (task) => [
-      (listCommandPaths(task).filter(namesEntryPoint).length > 1 || namesEntryPoint(readOtherField(task, "Actions"))) &&
+      (listCommandPaths(task).filter(namesEntryPoint).length > 1 || namesEntryPoint(listOtherCommands(task))) &&
         `starts the worker's program more than once: ${twice}. Fix: start it once`,
     ]),
   ];
