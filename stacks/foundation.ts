@@ -62,7 +62,6 @@ export class FoundationStack extends PlatformStack {
       witness: environment.witness.name,
       existingAgents: nodes.map(({ name }) => name).filter((name) => hasExistingConsul(environment, name)),
       adopted: nomad.adopt && { namespace },
-      hasServices: environment.services !== undefined,
     });
     const versions = new VersionCheck(this, "versions", { env: environment, nodes, sshPrivateKey, dependsOn: ready });
     const rollout = new NodeRollout(this, "nodes", {

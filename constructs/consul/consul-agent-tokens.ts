@@ -24,8 +24,6 @@ export interface ConsulAgentTokensProps {
    * @default not adopted
    */
   readonly adopted?: { readonly namespace: string };
-  /** Whether the environment has a `services` section. @default false */
-  readonly hasServices?: boolean;
 }
 
 /**
@@ -68,7 +66,7 @@ export class ConsulAgentTokens extends Construct {
             "nomad",
             props.adopted
               ? adoptedNomadAgentRules(node, props.adopted.namespace)
-              : nomadAgentRules(node, node !== props.witness, props.appNodes, props.hasServices),
+              : nomadAgentRules(node, node !== props.witness, props.appNodes),
           ),
         },
       ]),

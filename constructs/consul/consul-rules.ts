@@ -135,17 +135,13 @@ export function dnsRules(): ConsulRules {
  *
  * `acl = "write"` is not needed, because Nomad derives no tokens when it uses workload identity. The rollout uses
  * the agent's token to count healthy service instances on the app nodes. That read access reveals no more than DNS.
- * @param hasServices whether the environment has a `services` section. The rule for it is a prefix, because a removed
- * block's job stops after the rules have changed
+ *
+ * The rule for the operator's services is a prefix, and is always there: a removed block's job stops after the rules
+ * have changed.
  */
-export function nomadAgentRules(
-  node: string,
-  runsAllocations: boolean,
-  appNodes: readonly string[] = [],
-  hasServices = false,
-): ConsulRules {
+export function nomadAgentRules(node: string, runsAllocations: boolean, appNodes: readonly string[] = []): ConsulRules {
   return {
-    ...(hasServices && runsAllocations && { service_prefix: { [DECLARED_SERVICE_PREFIX]: WRITE } }),
+    ...(runsAllocations && { service_prefix: { [DECLARED_SERVICE_PREFIX]: WRITE } }),
     agent: { [node]: READ },
     node: grantToEach([node, ...appNodes], READ),
     service: {
