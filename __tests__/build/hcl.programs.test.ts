@@ -1,10 +1,11 @@
 /** The real Nomad parses each HCL job file to the job that Terraform submits. `job run -output` contacts no server. */
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { imagePrepullJob } from "../../constructs/jobs/prepull";
 import type { ApiJob } from "../../constructs/nomad/api";
+import { JOB_BLOCK, type Shape } from "../../constructs/nomad/fields";
 import { renderJob } from "../../constructs/nomad/render";
 import { UNPINNED_IMAGES } from "../../contracts/images";
 import { readImageLock } from "../../environments/files";
@@ -36,9 +37,10 @@ const withTask = (fields: object): ApiJob => ({
   TaskGroups: [{ ...group, Tasks: [{ ...task, ...fields }] }],
 });
 
+const NOMAD_VARIABLES = { PATH: process.env.PATH, NOMAD_ADDR: `unix://${folder}/no-server.sock` };
+
 function nomad(args: string[], input: string): string {
-  const env = { PATH: process.env.PATH, NOMAD_ADDR: `unix://${folder}/no-server.sock` };
-  return execFileSync("nomad", [...args, "-"], { input, env, encoding: "utf8", maxBuffer: 2 ** 26 });
+  return execFileSync("nomad", [...args, "-"], { input, env: NOMAD_VARIABLES, encoding: "utf8", maxBuffer: 2 ** 26 });
 }
 
 /** Nomad's HCL parser fills in two defaults that its server adds to a JSON job. An empty list equals none. */
@@ -66,6 +68,29 @@ function withTexts(texts: readonly string[]): ApiJob {
       .map((EmbeddedTmpl) => ({ ...task.Templates![0], EmbeddedTmpl })),
   });
   return { ...job, Meta: { for: "a keyword", 'a.b "${c}"': "no identifier", rationale: texts.join("") } };
+}
+
+/** Values for the fields that Nomad's parser interprets, or that exclude another field. */
+const FIXED_VALUES: Readonly<Record<string, unknown>> = {
+  SpecType: "cron",
+  Spec: undefined,
+  Identity: undefined,
+  DynamicPorts: undefined,
+  Operand: "=",
+  Config: { image: "a" },
+  Volumes: { a: { Name: "a", Type: "csi", MountOptions: { FSType: "a", MountFlags: ["a"] }, PerAlloc: true } },
+};
+
+/** Returns a value that sets every field of a shape. */
+function fill(shape: Shape): unknown {
+  if (typeof shape === "string") return { text: "a", any: "a", number: 7, boolean: true, duration: 90e9 }[shape];
+  if ("listOf" in shape) return [fill(shape.listOf)];
+  if ("mapOf" in shape) return { a: fill(shape.mapOf) };
+  const entries = Object.entries(shape.fields).map(([key, field]) => [
+    key,
+    Object.hasOwn(FIXED_VALUES, key) ? FIXED_VALUES[key] : fill(field.shape),
+  ]);
+  return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
 }
 
 const HOSTILE = [
@@ -109,6 +134,21 @@ describeUnless(
       expectSameJob(renderJob(imagePrepullJob(environment, lock)), insertLockFileDigestLookups(hcl, lockFile));
     });
 
+    test("when the job has the Docker options that a patch commonly adds", () => {
+      const options = {
+        shm_size: 2 ** 30,
+        labels: [{ "com.example.team": "ml" }],
+        devices: [{ host_path: "/dev/fuse", container_path: "/dev/fuse" }],
+        logging: [{ type: "json-file", config: [{ "max-size": "10m" }] }],
+      };
+      expectSameJob(withTask({ Config: { ...task.Config, ...options } }));
+    });
+
+    test("when the job has every field that a patch can set", () => {
+      const job = fill(JOB_BLOCK) as ApiJob;
+      expect(parse(renderJobHcl(job))).toMatchObject({ Job: job });
+    });
+
     test("when the job contains strings that need escaping in HCL, alone and in pairs", () => {
       for (const first of HOSTILE) expectSameJob(withTexts(HOSTILE.map((second) => first + second)));
     });
@@ -119,6 +159,25 @@ describeUnless(
         fc.property(fc.array(text, { minLength: 100 }), (texts) => expectSameJob(withTexts(texts))),
         { numRuns: 5, endOnFailure: true },
       );
+    });
+
+    test("a committed job file parses in a fresh clone, and is invalid there if it lacks a program", () => {
+      const clone = mkdtempSync(join(folder, "clone-"));
+      const tracked = execFileSync("git", ["ls-files", "deploy", "runtime", "images.lock.json"], { encoding: "utf8" })
+        .trim()
+        .split("\n")
+        .filter((file) => existsSync(file));
+      for (const file of tracked) cpSync(file, join(clone, file));
+      const run = (...args: string[]) =>
+        spawnSync("nomad", ["job", ...args], { cwd: clone, env: NOMAD_VARIABLES, encoding: "utf8" });
+      const jobFiles = tracked.filter((file) => file.endsWith(".nomad.hcl"));
+      expect(jobFiles).toContain("deploy/nomad/gvfx-worker.nomad.hcl");
+      for (const file of jobFiles) expect({ file, ...run("run", "-output", file) }).toMatchObject({ file, status: 0 });
+      const { status, stderr } = run("validate", "deploy/nomad/gvfx-worker.nomad.hcl");
+      expect([status, stderr.replace(/\s+/g, " ")]).toEqual([
+        1,
+        expect.stringContaining("runtime/worker-lease.mjs is missing"),
+      ]);
     });
 
     test.each([
@@ -144,9 +203,8 @@ test("HCL job files reference scripts and assets as files instead of inlining th
 });
 
 test.each([
-  [{ Leader: true }, "gvfx-worker.TaskGroups.Tasks.Leader cannot be converted to HCL"],
-  [{ Consul: { Cluster: "a" } }, "Consul.Cluster cannot be converted to HCL"],
-  [{ Config: { logging: { type: "a" } } }, "cannot be converted to HCL"],
+  [{ Leeder: true }, "gvfx-worker.TaskGroups.Tasks.Leeder cannot be converted to HCL"],
+  [{ Consul: { Clutser: "a" } }, "Consul.Clutser cannot be converted to HCL"],
   [{ User: "e\u0301" }, "NFC"],
 ])(
   "rendering HCL throws for the task fields %j, which it cannot represent, instead of dropping or changing them",

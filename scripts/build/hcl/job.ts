@@ -63,7 +63,10 @@ function convertField(key: string, { hcl: name, shape }: Field, value: unknown, 
   const entry = "listOf" in shape ? shape.listOf : shape.mapOf;
   if (isBlock(entry))
     return Object.values(value as object).map((object) => ({ lines: convertBlock(name, entry, object, context) }));
-  return ["listOf" in shape ? { name, expression: formatValue(value) } : formatMap(name, value as object)];
+  // The arguments of a CNI network are the only map that HCL refuses as a block.
+  return [
+    "listOf" in shape || key === "Args" ? { name, expression: formatValue(value) } : formatMap(name, value as object),
+  ];
 }
 
 function formatDuration(nanoseconds: number): string {
