@@ -59,6 +59,7 @@ const SCHEDULED_PROGRAMS = [
   "data/backup/s3.",
   "data/convex/",
   "data/rehearsal/",
+  "deploy/own-stacks.programs.",
   "data/volumes/backup.",
   "deploy/images/reproducible.",
   "deploy/preview/",

@@ -232,7 +232,7 @@ describe("Nomad's ACLs", () => {
 
   test("a refusal names the way out", () => {
     const said =
-      "Error: error reading variable: Unexpected response code: 403 (Permission denied)\n  with nomad_variable.mine,";
+      "Error: error checking for ACL policy: Unexpected response code: 403 (Permission denied)\n  with nomad_acl_policy.mine,";
     expect(describeFailedPlan("app", new RunFailed("terraform plan", 1, said), new Map())).toMatchObject({
       problem: expect.stringMatching(/\nFix: .*gvfx deploy foundation/),
     });

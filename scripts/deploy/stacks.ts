@@ -28,6 +28,7 @@ import { describeMinioImageAdvisory } from "./image-advisory";
 import { isFirstDeploy, stepsAfterFirstDeploy } from "./next-steps";
 import { findPostgresImageChange, type ImageChange } from "./postgres-image";
 import { assertPlanMatchesStack } from "./reviewed-plan";
+import { requireRevokedVariablesDeleted } from "./revoked-variables";
 
 export interface DeployStacksOptions {
   readonly terraform: Terraform;
@@ -155,6 +156,7 @@ async function planAndApply(
       throw new Error(
         `${stack} was not deployed: its jobs would wait for secrets that are not in ${secretStoreName(env)}.\n  ${lacked.join("\n  ")}\nFix: ${gvfx} secrets init`,
       );
+    if (stack === "foundation") await requireRevokedVariablesDeleted(env, plan, made.stacks, terraform);
     const review = stack === "foundation" ? await options.reviewFoundation?.() : undefined;
     if (review) write(review);
     const nodeChange = findDataNodeChange(stack, plan);

@@ -63,7 +63,7 @@ function listDeclaredResources({ resource = {}, data = {} }: TerraformJson = {})
 }
 
 /** Returns whether the text of the deployer's policy, which names exact paths, has a rule for a variable. */
-function grantsVariable(rules: string, { namespace, path }: StateResource["attributes"]): boolean {
+export function grantsVariable(rules: string, { namespace, path }: StateResource["attributes"]): boolean {
   return rules
     .split(/^(?=\S+ ")/m)
     .some(

@@ -15,7 +15,7 @@ export function explainNomadRefusal(stack: string, output: string): string {
     return "";
   return (
     "\nNomad refused the token. The deployer's covers jobs in the platform's namespace, and the variables that main.ts " +
-    "declared when foundation was last deployed. The reader's omits those of an own stack whose values are computed.\n" +
+    "declared when foundation was last deployed.\n" +
     "Fix: for a new variable, first run: gvfx deploy foundation. Otherwise, " +
     "use foundation's management-token. With local states and without NOMAD_TOKEN, gvfx chooses the token itself"
   );
