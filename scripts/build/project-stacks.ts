@@ -10,11 +10,12 @@ import { REVIEW_CONTEXT_KEY, type ReviewContext } from "../../contracts/review-c
 import { STACK_IDS } from "../../contracts/stacks";
 import { SETTINGS_OUTPUT } from "../../contracts/variables";
 import { isRecord, parseJson } from "../command/json";
-import { readSynthesizedStacks, type TerraformJson } from "../systems/terraform/manifest";
+import { orderStacks, readSynthesizedStacks, type TerraformJson } from "../systems/terraform/manifest";
 import { buildAppVariables, findProjectApp } from "../systems/terraform/project-app";
 
 /**
- * Returns the stacks of the app that cdktf.json names, by name. They are for review only (contracts/review-context.ts).
+ * Returns the stacks of the app that cdktf.json names, by name and in deployment order. They are for review only
+ * (contracts/review-context.ts).
  * @param selector the value of GVFX_ENV
  * @param variables the app's environment variables
  * @throws Error with the app's output, if it fails or omits the platform's stacks
@@ -43,7 +44,7 @@ export function synthesizeProject(
         `${app.label} does not declare the platform's stacks ${missing.join(", ")}, so their jobs are unknown.\n` +
           "Fix: declare them in main.ts with runApp((app, environment) => { declareStacks(app, environment); })",
       );
-    return Object.fromEntries(Object.entries(stacks).map(([id, { terraform }]) => [id, terraform]));
+    return Object.fromEntries(orderStacks(stacks).map((id) => [id, stacks[id].terraform]));
   } finally {
     rmSync(outdir, { recursive: true, force: true });
   }
