@@ -30,6 +30,7 @@ const FOREIGN_PHRASES = [
   "Apply complete",
   "Enter a value",
   "No changes",
+  "Ready to accept connections",
   "SHOW data",
   "Server Version",
   "authkey already used",

@@ -58,7 +58,7 @@ test.each<[string, string, string | Buffer]>([
   [
     "TypeScript that imports an example from the root export",
     "eu.ts",
-    `import { staging } from "tv-goldviewfx-platform";\nexport default { ...${json}, protect: staging.protect };`,
+    `import { staging } from "tv-goldviewfx-platform";\nexport default { ...${json}, replicas: staging.replicas };`,
   ],
 ])("an environment is loaded from %s", (_what, name, content) => {
   const file = written(name, content);

@@ -13,5 +13,7 @@ test("every file path in the generated guardrails documentation exists", () => {
       "__tests__/systems/terraform/stacks.programs.test.ts",
     ]),
   );
-  expect(named.filter((file) => !existsSync(join(root, file)))).toEqual([]);
+  expect(named.filter((file) => !existsSync(join(root, file.startsWith("../") ? "docs/reference" : "", file)))).toEqual(
+    [],
+  );
 });

@@ -111,6 +111,7 @@ test("neither a claim's guard nor its absence lifts a dry run, which ends with i
 describe("modules that start a process or open a connection", () => {
   /** Modules that need no guard, because their only calls are fixed and change nothing. */
   const READ_ONLY: Readonly<Record<string, string>> = {
+    "build/project-stacks.ts": "synthesizes into a temporary folder",
     "deploy/images/revision.ts": "reads a checkout's commit and status",
     "deploy/init/tailnet.ts": "reads Tailscale's status",
     "deploy/preview/prerequisites.ts": "reads the versions of programs",

@@ -80,7 +80,7 @@ function writeHclFiles(stacks: readonly TerraformJson[], folder: string, lockFil
     const file = jobFilePath(folder, name, "hcl");
     // It may be the source of an HclJob.
     if (existsSync(file) && !isGeneratedJobFile(readFileSync(file, "utf8"))) {
-      say(`Kept ${file}, which gvfx did not write.`);
+      say(`Kept ${file}, which is not a generated file.`);
       continue;
     }
     try {
