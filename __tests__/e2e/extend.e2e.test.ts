@@ -150,7 +150,7 @@ describeUnless(labMissing(), "the guide to extending the platform", () => {
       useGuide(({ services }) => (services.redis.memory = "200MiB"));
       expect(await readPlans()).toEqual([
         expect.stringMatching(/nomad_job\.gvfx-svc-redis[^]*0 to add, 1 to change, 0 to destroy/),
-        expect.stringContaining(`app: 1 changed\n  ~ job ${REDIS}`),
+        expect.stringContaining(`app: 1 changed\n~ job ${REDIS}`),
       ]);
       await gvfx("deploy --yes");
       expect(await readPlans()).toEqual([expect.stringContaining("No changes"), expect.stringContaining("no change")]);
