@@ -18,7 +18,8 @@ export function unescapeTemplates(text: string): string {
  * combining mark with the last letter of a preceding escape sequence, such as `\n`.
  */
 export function escapeJsonDocument(json: string): string {
-  return escapeTemplates(json.replace(/\p{M}/gu, toUnicodeEscapes));
+  // Testing every character for the Unicode property is slow, and a job is nearly all ASCII.
+  return escapeTemplates(json.replace(/[\u0080-\uffff]+/g, (text) => text.replace(/\p{M}/gu, toUnicodeEscapes)));
 }
 
 /**

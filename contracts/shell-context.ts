@@ -12,9 +12,12 @@ const HERE_DOCUMENT = /(?<!<)<<-? ?['"]?([A-Za-z_]\w*)['"]?/y;
 /** `case` is tracked because its patterns end with a parenthesis that closes nothing. */
 const OPENER = /['"(]|(?<![^\s;(])case(?= .* in\b)/y;
 const CLOSERS: Readonly<Record<string, RegExp>> = { "'": /'/y, '"': /"/y, "(": /\)/y, case: /\besac\b/y };
+/** Text in which no slot, and none of the patterns above, can begin. */
+const PLAIN = /(?:(?!case|esac)[^\0\\`#<'"()$\n])*/y;
 
 /** Returns the context between each two parts of a script. All are unquotable if the script's quotes do not balance. */
 export function findShellContexts(parts: readonly string[]): ShellContext[] {
+  if (parts.length < 2) return [];
   const script = parts.join(SLOT);
   const contexts: ShellContext[] = [];
   const open: string[] = [];
@@ -40,7 +43,12 @@ export function findShellContexts(parts: readonly string[]): ShellContext[] {
     if (redirection) delimiters.push(redirection[1]);
     return Boolean(redirection ?? take(COMMENT)) || takeOpener(OPENER);
   };
-  while (at < script.length) {
+  const skipPlain = (): boolean => {
+    PLAIN.lastIndex = at;
+    PLAIN.test(script);
+    return (at = PLAIN.lastIndex) < script.length;
+  };
+  while (at < script.length && skipPlain()) {
     const inner = open.at(-1);
     if (script[at] === SLOT) {
       contexts.push(inner === "'" ? "single-quoted" : inner === '"' ? "double-quoted" : "unquoted");

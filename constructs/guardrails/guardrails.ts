@@ -53,6 +53,8 @@ interface JobResource {
 export class Guardrails implements IAspect {
   private readonly visited = new WeakSet<IConstruct>();
   private jobs: readonly JobResource[] | undefined;
+  /** Each job is read once for the list of all jobs, and again for its own checks. */
+  private readonly parsed = new Map<unknown, UnvalidatedJob | undefined>();
 
   constructor(private readonly props: GuardrailsProps) {}
 
@@ -76,12 +78,17 @@ export class Guardrails implements IAspect {
       });
   }
 
+  private parseOnce(jobspec: unknown): UnvalidatedJob | undefined {
+    if (!this.parsed.has(jobspec)) this.parsed.set(jobspec, parseJob(jobspec));
+    return this.parsed.get(jobspec);
+  }
+
   /** Returns the well-typed jobs of all stacks, as they were when the first one was validated. */
   private listJobs(scope: IConstruct): readonly JobResource[] {
     return (this.jobs ??= scope.node.root.node.findAll().flatMap((node) => {
       const isJob = TerraformResource.isTerraformResource(node) && node.terraformResourceType === "nomad_job";
       const block = isJob ? synthesizedArguments(node) : undefined;
-      const job = block && parseJob(block.jobspec);
+      const job = block && this.parseOnce(block.jobspec);
       return block && job && isWellTyped(job) ? [{ where: node.node.path, block, job }] : [];
     }));
   }
@@ -136,7 +143,7 @@ export class Guardrails implements IAspect {
   private jobResourceViolations(node: TerraformResource): string[] {
     const [where, block] = [node.node.path, synthesizedArguments(node)];
     if (!block) return [];
-    const job = block.json === true ? parseJob(block.jobspec) : undefined;
+    const job = block.json === true ? this.parseOnce(block.jobspec) : undefined;
     if (!job) return [unreadableJob(where, "jobspec is not a JSON job")];
     if (/(?<!\$)\$\{|(?<!%)%\{/.test(String(block.jobspec)))
       return [unreadableJob(where, "jobspec has a ${…} or %{…} that Terraform would evaluate")];
