@@ -103,10 +103,11 @@ export const labWithoutTailnet: EnvironmentInput = {
   // fast cores, and over 90 s on slow ones.
   rollout: { healthyDeadline: "3m" },
   // memoryMax leaves room to run the real app (GVFX_APP_SOURCE) in place of its test doubles.
+  // Nomad divides a busy CPU by cpuMhz, so the app's services have a fifth of production's values.
   resources: {
     api: { cpuMhz: 200, memory: "192MiB", memoryMax: "1GiB" },
     frontend: { cpuMhz: 100, memory: "128MiB", memoryMax: "1GiB" },
-    rlService: { cpuMhz: 100, memory: "128MiB", memoryMax: "2GiB" },
+    rlService: { cpuMhz: 240, memory: "128MiB", memoryMax: "2GiB" },
     worker: { cpuMhz: 200, memory: "256MiB", memoryMax: "1GiB" },
     gateway: { cpuMhz: 100, memory: "128MiB" },
     postgres: { cpuMhz: 200, memory: "384MiB", memoryMax: "2GiB" },

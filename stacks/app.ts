@@ -47,8 +47,7 @@ export class AppStack extends PlatformStack {
     new NomadJob(this, "worker", {
       job: workerJob(environment, images),
       ...deploy,
-      // Deploy the worker after the API. Both recreate Postgres indexes at startup, and if they do so concurrently, the
-      // worker keeps failing until it is restarted.
+      // The worker has no canary. It shares the API's image, so an image that cannot start never stops ingestion.
       dependsOn: [...variables, api.resource],
       preventDestroy: environment.protect,
     });

@@ -36,7 +36,7 @@ describe("replicated services", () => {
     ["frontend", "gvfx-frontend-alloc", 3000, "/"],
     ["rlService", "gvfx-rl-service-alloc", 19_101, "/health"],
   ] as const)(
-    "%s has two spread replicas, dynamic ports, a health check and an auto-reverting canary",
+    "%s has two spread replicas, dynamic ports, a health check and auto-reverting canaries",
     (key, service, port, path) => {
       const [group] = rendered(key).TaskGroups;
       expect(group.Count).toBe(2);
@@ -50,7 +50,7 @@ describe("replicated services", () => {
         Checks: [{ Type: "http", Path: path }],
       });
       expect(group.Update).toMatchObject({
-        Canary: 1,
+        Canary: key === "rlService" ? 1 : 2,
         AutoRevert: true,
         AutoPromote: true,
         MaxParallel: 1,

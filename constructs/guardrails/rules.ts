@@ -134,7 +134,7 @@ export const JOB_RULES: readonly JobRule[] = [
     waivable: true,
     defects: [
       "a service without health check",
-      "a check that outlasts its interval",
+      "a check without a timeout",
       "no service",
       "no restart policy",
       "an empty restart policy",
@@ -163,8 +163,8 @@ export const JOB_RULES: readonly JobRule[] = [
         ...(group.Services ?? []).flatMap((service) =>
           (service.Checks ?? []).map(
             ({ Timeout, Interval }) =>
-              !(Timeout && Interval && Timeout < Interval) &&
-              `service ${service.Name}: a check's timeout is not shorter than its interval, so checks pile up. Fix: shorten it`,
+              !(Timeout && Interval) &&
+              `service ${service.Name}: a check lacks its interval or timeout, so Nomad would refuse the job. Fix: set both`,
           ),
         ),
         hasIncompleteRestartPolicy(group) &&

@@ -21,6 +21,7 @@ import { guardedPort, installGuardProxyTask, LOOPBACK, withGuardProxy } from "./
 import {
   CHECK_INTERVAL,
   CHECK_TIMEOUT,
+  FREQUENT_CHECK,
   RESTART_UNHEALTHY_AFTER,
   PRIORITY,
   RESCHEDULE_WITHOUT_LIMIT,
@@ -46,11 +47,12 @@ export function apiJob(env: Environment, lock: ImageLock): JobSpec {
     count: env.replicas.api,
     resources: env.resources.api,
     healthPath: "/health",
+    checkTiming: FREQUENT_CHECK,
     // The API exits immediately on SIGTERM, even while an order is in flight, so it needs the drain script.
     drains: true,
     // Give the API's longest request (a backfill or a training run) time to finish before Nomad kills the task.
     killTimeout: drain,
-    rationale: `kill timeout ${Math.round(drain.seconds / 60)} min: requests in flight finish before the app is stopped, and the longest takes that long; one canary, then one replica at a time`,
+    rationale: `kill timeout ${Math.round(drain.seconds / 60)} min: requests in flight finish before the app is stopped, and the longest takes that long`,
   });
 }
 
@@ -86,6 +88,8 @@ export function rlServiceJob(env: Environment, lock: ImageLock): JobSpec {
     hangsAfter: long,
     // Allow extra time to become healthy, because importing PyTorch takes over a minute on a busy node.
     healthyDeadline: statefulHealthyDeadline(env),
+    // Only one node needs to have the memory for another replica.
+    maxCanaries: 1,
     rationale: `kill timeout ${Math.round(drain.seconds / 60)} min: a training run takes up to that; health is 503 until the ML parts are loaded, within the deadline of 5 min`,
   });
 }
@@ -100,6 +104,10 @@ interface ReplicatedService {
   readonly node?: string;
   readonly resources: { readonly cpuMhz: number; readonly memory: Size; readonly memoryMax?: Size };
   readonly healthPath: string;
+  /** @default CHECK_INTERVAL and CHECK_TIMEOUT */
+  readonly checkTiming?: { readonly interval: Duration; readonly timeout: Duration };
+  /** How many new replicas may start at once, beside the old ones. @default one for each app node */
+  readonly maxCanaries?: number;
   readonly killTimeout: Duration;
   /** Whether to delay the stop signal until in-flight requests finish. @default false: the command drains by itself */
   readonly drains?: boolean;
@@ -152,14 +160,14 @@ function replicatedServiceJob(env: Environment, lock: ImageLock, s: ReplicatedSe
         {
           name: allocationServiceName(s.service),
           port: "http",
-          check: Probe.fromHttpGet(s.healthPath, { interval: CHECK_INTERVAL, timeout: CHECK_TIMEOUT }),
+          check: Probe.fromHttpGet(s.healthPath, s.checkTiming ?? { interval: CHECK_INTERVAL, timeout: CHECK_TIMEOUT }),
           restartAfter: s.hangsAfter ?? RESTART_UNHEALTHY_AFTER,
         },
       ],
       restart: RESTART_THEN_RESCHEDULE,
       reschedule: RESCHEDULE_WITHOUT_LIMIT,
       update: { ...updatePolicy(env), ...(s.healthyDeadline && { healthyDeadline: s.healthyDeadline }) },
-      canary: { count: 1, autoPromote: true },
+      canary: { count: Math.min(s.count, s.maxCanaries ?? env.nodes.length), autoPromote: true },
       shutdownDelay: SHUTDOWN_DELAY,
       tasks: buildGuardedTasks(env, lock, s, task),
     },
@@ -182,7 +190,7 @@ function buildGuardedTasks(
     case "frontend":
       return [withBrowserPreload(withNodeKeepalive(task), policy)];
     case "rl-service":
-      return [withGuardProxy({ ports: [s.to], policy }, task), installGuardProxyTask(env, lock)];
+      return [withGuardProxy({ ports: [s.to], policy }, task), installGuardProxyTask(env, lock, s.resources.cpuMhz)];
   }
 }
 

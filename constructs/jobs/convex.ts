@@ -94,7 +94,7 @@ export function convexJob(env: Environment, lock: ImageLock): JobSpec {
           init: true,
         },
       ),
-      installGuardProxyTask(env, lock),
+      installGuardProxyTask(env, lock, env.resources.convex.cpuMhz),
     ],
   });
 }

@@ -54,8 +54,11 @@ export function withGuardProxy(props: GuardProxyProps, task: TaskSpec): TaskSpec
   };
 }
 
-/** Returns the prestart task that copies HAProxy from the gateway's image for the group's other tasks. */
-export function installGuardProxyTask(env: Environment, lock: ImageLock): TaskSpec {
+/**
+ * Returns the prestart task that copies HAProxy from the gateway's image for the group's other tasks.
+ * @param cpuMhz the guarded task's reservation. A smaller one would delay that task's start on a busy node
+ */
+export function installGuardProxyTask(env: Environment, lock: ImageLock, cpuMhz: number): TaskSpec {
   return {
     name: "install-proxy",
     hook: "prestart",
@@ -65,7 +68,7 @@ export function installGuardProxyTask(env: Environment, lock: ImageLock): TaskSp
       { data: loadShellScript("constructs/jobs/guard-proxy/install.sh", { FOLDER }), destination: "local/install.sh" },
     ],
     // Nomad reuses a prestart task's reservation for the main tasks.
-    resources: { cpuMhz: 50, memory: Size.mebibytes(64) },
+    resources: { cpuMhz, memory: Size.mebibytes(64) },
     killSignal: "SIGTERM",
     killTimeout: Duration.seconds(5),
     dnsServer: NODE_TAILNET_ADDRESS,

@@ -63,8 +63,8 @@ export const RESCHEDULE_WITHOUT_LIMIT: ReschedulePolicy = {
 };
 
 /**
- * Returns the default update policy. An allocation must stay healthy for ten seconds, which is two health checks. The
- * environment sets how long it may take to become healthy, including the image pull.
+ * Returns the default update policy. An allocation must stay healthy for ten seconds, which is at least two health
+ * checks. The environment sets how long it may take to become healthy, including the image pull.
  *
  * The progress deadline is disabled, so the first unhealthy allocation fails the deployment and the job reverts to its
  * last stable version. Otherwise Nomad would retry a bad image until that deadline, which would have to be at least as
@@ -83,6 +83,11 @@ export const MIN_HEALTHY_TIME = Duration.seconds(10);
 /** Health check interval. One failed check removes an allocation from service discovery, before most callers notice. */
 export const CHECK_INTERVAL = Duration.seconds(5);
 export const CHECK_TIMEOUT = Duration.seconds(3);
+/**
+ * Timing of a health check that costs its server nothing. A new replica is noticed within a second. The longer timeout
+ * makes up for the frequent checks, which would otherwise catch every brief stall of the event loop.
+ */
+export const FREQUENT_CHECK = { interval: Duration.seconds(1), timeout: Duration.seconds(5) } as const;
 
 /**
  * How long a health check may fail before the task is considered hung and restarted. Until then, it is only removed

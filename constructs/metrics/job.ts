@@ -28,6 +28,7 @@ import { prometheusConfig } from "./prometheus";
 import { ruleFile } from "./rules";
 import { defineDashboard } from "./dashboard";
 
+const PROMETHEUS_CPU_MHZ = 100;
 /** @deprecated Use `dashboardSources` of dashboard-files.ts. */
 export { screenSources } from "./dashboard-files";
 
@@ -74,7 +75,7 @@ export function metricsJob(env: Environment, lock: ImageLock): JobSpec {
       update: { ...updatePolicy(env), healthyDeadline: statefulHealthyDeadline(env) },
       // No shutdown delay is needed, but Nomad prints a warning if it is 0.
       shutdownDelay: Duration.seconds(1),
-      tasks: [prometheusTask(env, lock), exporterTask(env, lock), installGuardProxyTask(env, lock)],
+      tasks: [prometheusTask(env, lock), exporterTask(env, lock), installGuardProxyTask(env, lock, PROMETHEUS_CPU_MHZ)],
     },
   };
 }
@@ -120,7 +121,7 @@ function prometheusTask(env: Environment, lock: ImageLock): TaskSpec {
     readsConsul: true,
     // Prometheus and the exporter are limited to 256 MiB in total. Measured: 91 MiB and 15 MiB, plus 10 MiB for
     // the guard proxy of each.
-    resources: { cpuMhz: 100, memory: Size.mebibytes(128), memoryMax: Size.mebibytes(192) },
+    resources: { cpuMhz: PROMETHEUS_CPU_MHZ, memory: Size.mebibytes(128), memoryMax: Size.mebibytes(192) },
   });
 }
 

@@ -156,7 +156,7 @@ export class Probe {
   ) {}
   /**
    * Creates a check that passes while GET `path` returns 2xx.
-   * @param options.timeout must be shorter than the interval
+   * @param options.interval the pause between two checks, so that they never overlap
    */
   static fromHttpGet(path: string, options: { readonly interval: Duration; readonly timeout: Duration }): Probe {
     return new Probe("http", path, options.interval, options.timeout);

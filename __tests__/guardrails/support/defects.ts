@@ -411,12 +411,7 @@ export const DEFECTS: readonly (readonly [rule: string, defect: string, key: Job
   ],
   ["pinned-images", "no tag at all", "api", { [`${TASK}.Config.image`]: "postgres" }],
   ["checked-services", "a service without health check", "api", { [`${GROUP}.Services.0.Checks`]: [] }],
-  [
-    "checked-services",
-    "a check that outlasts its interval",
-    "api",
-    { [`${GROUP}.Services.0.Checks.0.Timeout`]: 5_000_000_000 },
-  ],
+  ["checked-services", "a check without a timeout", "api", { [`${GROUP}.Services.0.Checks.0.Timeout`]: undefined }],
   ["checked-services", "no service", "rlService", { [`${GROUP}.Services`]: undefined }],
   ["checked-services", "no restart policy", "frontend", { [`${GROUP}.RestartPolicy`]: undefined }],
   ["checked-services", "an empty restart policy", "gateway", { [`${GROUP}.RestartPolicy`]: {} }],

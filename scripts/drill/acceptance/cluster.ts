@@ -23,6 +23,8 @@ export interface DrillCluster {
   readonly dataNode: string;
   /** How long Consul withholds a lease that was not released. */
   readonly lockDelayMs: number;
+  /** How long a deploy lets the slowest job take to become healthy. A drill allows a replacement the same time. */
+  readonly startTimeoutMs: number;
   /** The endpoints that users reach, through each gateway. */
   readonly targets: readonly ProbeTarget[];
   /** Returns one load test target per gateway: an API request that succeeds only while Convex is up. */

@@ -4,18 +4,13 @@ import { failedOutcome, passedOutcome, type CheckOutcome } from "../../command/o
 import { createProgressReporter } from "../progress";
 import type { DrillCluster } from "./cluster";
 
-/**
- * Default timeout for the jobs to become healthy after a drain. A drain waits for requests in flight, but the drills
- * send no long model-training requests while they drain.
- */
-const CONVERGENCE_TIMEOUT_MS = 180_000;
 const POLL_INTERVAL_MS = 1_000;
 
 interface WaitOptions {
   /** Receives the remaining problems as progress. */
   readonly say: (line: string) => void;
   readonly signal: AbortSignal;
-  /** @default three minutes */
+  /** @default the cluster's `startTimeoutMs` */
   readonly timeoutMs?: number;
   /** When the disturbance began, on the cluster's monotonic clock. A pass reports the time since then. @default now */
   readonly disturbedAt?: number;
@@ -23,9 +18,9 @@ interface WaitOptions {
 
 /** Polls until `problems` returns none (pass) or the timeout has elapsed (fail). */
 export async function waitUntilNoProblems(
-  { clock }: DrillCluster,
+  { clock, startTimeoutMs }: DrillCluster,
   problems: () => Promise<readonly string[]>,
-  { say, signal, timeoutMs = CONVERGENCE_TIMEOUT_MS, disturbedAt = clock.now() }: WaitOptions,
+  { say, signal, timeoutMs = startTimeoutMs, disturbedAt = clock.now() }: WaitOptions,
 ): Promise<CheckOutcome> {
   const report = createProgressReporter(clock, say);
   const began = clock.now();

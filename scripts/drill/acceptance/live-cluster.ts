@@ -1,6 +1,7 @@
 /** Implements the acceptance drills' interface against a real cluster. */
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
+import { statefulHealthyDeadline } from "../../../constructs/jobs/stateful";
 import { GATEWAY_HEALTH_PATH } from "../../../constructs/gateway/haproxy";
 import { DEAD_NODE_DETECTION_TIMEOUT_MS } from "../../../contracts/keepalive";
 import { Duration } from "../../../contracts/units";
@@ -18,7 +19,7 @@ import { ConsulCluster } from "../../systems/consul/cluster";
 import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { frontendAddresses, rlServiceAddresses } from "../../health/acceptance/options";
 import { createGatewayApiLoadTargets } from "./api-load";
-import { selectHealthyAllocations } from "./healthy-allocations";
+import { selectHealthyAllocations } from "../../systems/consul/healthy-allocations";
 import type { InferenceDrillCluster } from "./inference";
 import { longestIngestionGap } from "./ingestion-gap";
 import type { DrillFileStorageClient } from "./cluster";
@@ -63,6 +64,7 @@ export function connectDrillCluster(connection: Connection, signal: AbortSignal)
     appNodes: env.nodes.map(({ name }) => name),
     dataNode: env.dataPlane.node,
     lockDelayMs: env.lease.lockDelay.milliseconds,
+    startTimeoutMs: statefulHealthyDeadline(env).milliseconds,
     targets: [
       ...resolveAppApiUrls(connection, "nomad").map((url, index) => ({
         label: `API by ${env.nodes[index].name}`,

@@ -4,6 +4,7 @@ import { SINGLETON_DATA_JOBS, JOB_KEYS, type JobKey, type JobName } from "../../
 import { JOB_BUILDERS } from "../../../../constructs/jobs/catalog";
 import { isScheduledGroup, type GroupSpec, type JobSpec, type Probe } from "../../../../constructs/nomad/spec";
 import type { Environment } from "../../../../environments/schema";
+import { pluralize } from "../../../command/format";
 
 export interface JobModel {
   readonly id: JobName;
@@ -127,7 +128,7 @@ function describeUpdateStrategy(group: GroupSpec): string {
   switch (group.kind) {
     case "replicated":
       if (group.canary.count === 0) return "one at a time";
-      return `${group.canary.count} canary, ${group.canary.autoPromote ? "automatic" : "manual promotion"}`;
+      return `${pluralize(group.canary.count, "canary", "canaries")}, ${group.canary.autoPromote ? "automatic" : "manual promotion"}`;
     case "singleton":
       return "stop, then start";
     case "system":

@@ -19,6 +19,7 @@ export class ClusterDouble implements InferenceDrillCluster {
   readonly appNodes = ["server-1", "server-2"];
   readonly dataNode = "server-1";
   readonly lockDelayMs = 12_000;
+  readonly startTimeoutMs = 180_000;
   time = 0;
   readonly closed = new Set<string>();
   readonly dead = new Set<string>();

@@ -1,6 +1,6 @@
-/** Which running allocations the drills count as healthy. Consul is a double. */
-import { JOBS, listJobConsulServices } from "../../../../contracts/services";
-import { selectHealthyAllocations } from "../../../../scripts/drill/acceptance/healthy-allocations";
+/** Which running allocations count as healthy. Consul is a double. */
+import { JOBS, listJobConsulServices } from "../../contracts/services";
+import { selectHealthyAllocations } from "../../scripts/systems/consul/healthy-allocations";
 
 test("an allocation is healthy once each of its services passes; one that is starting or not yet registered is not", async () => {
   const [convex, site] = listJobConsulServices(JOBS.convex);
