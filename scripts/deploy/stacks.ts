@@ -51,6 +51,8 @@ export interface DeployStacksOptions {
    * @default does nothing
    */
   readonly permitFirstBoot?: () => Promise<void>;
+  /** Work that overlaps the planning, and must end before a plan with changes is shown. @default none */
+  readonly beforeConfirm?: () => Promise<void>;
   /** How the operator confirms each plan. */
   readonly consent: Consent;
   readonly underClaim?: LockedApplyRunner;
@@ -146,6 +148,7 @@ async function planAndApply(
   const formatOutcome = (outcome: StackPlanOutcome): string =>
     formatDiffText({ environment: env.name, stacks: [outcome], guardrails: { held: made.held } });
   const confirm = async (plan: unknown): Promise<boolean> => {
+    await options.beforeConfirm?.();
     const outcome: StackPlanOutcome = {
       outcome: "planned",
       ...describePlan(readPlan(stack, plan), paths, options.isRelease),

@@ -8,7 +8,7 @@ import { resolveAppApiUrls, readApiToken } from "../data/backfill/backfill-acces
 import { readWorkerMarketDataReport } from "../data/backfill/worker-report";
 import { frontendAddresses, resolveSmokeOptions, rlServiceAddresses } from "../health/acceptance/options";
 import { runAcceptanceChecks, type AcceptanceCheck, type CheckResult } from "../health/acceptance/result";
-import { POLLED_MARKET_DATA_WAIT_TIMEOUT, smokeChecks } from "../health/acceptance/smoke";
+import { POLLED_MARKET_DATA_WAIT_TIMEOUT, smokeChecks, type SmokeOptions } from "../health/acceptance/smoke";
 import { readGatewayRequestCounts } from "../systems/app/gateway";
 import type { AppImages } from "../systems/app/release-history";
 import { sendAppRequest } from "../systems/app/request";
@@ -31,6 +31,7 @@ import {
   checkWorkerStable,
   checkWorkerWrites,
   findWorkerStartTime,
+  POLLED_FEEDS,
   WORKER_STABLE_CHECK_ID,
   WORKER_WRITES_CHECK_ID,
 } from "./worker-checks";
@@ -109,19 +110,31 @@ export async function createGatewayErrorRateSources(connection: Connection): Pro
   }));
 }
 
+export interface SmokeOccasion {
+  /** When a release's deploy began. If omitted, recent crashes of the worker count, and so do its predecessor's rows. */
+  readonly since?: number;
+  readonly isRollback?: boolean;
+}
+
 /**
- * Runs the general smoke checks, plus a release's checks of the worker and of the Convex functions.
- * @param since when the release's deploy began. If omitted, the worker is checked for recent crashes, and its market
- * data rows are accepted whatever their age
+ * Extends the limits of the polled feeds by the time that a restarted worker may need for its first poll. A rollback
+ * then waits only for a feed that had already stopped.
  */
+export function allowForRestart(maxSilence: SmokeOptions["maxSilence"]): SmokeOptions["maxSilence"] {
+  const extended = POLLED_FEEDS.map((feed) => [feed, maxSilence[feed].plus(POLLED_MARKET_DATA_WAIT_TIMEOUT)]);
+  return { ...maxSilence, ...Object.fromEntries(extended) };
+}
+
+/** Runs the general smoke checks, plus a release's checks of the worker and of the Convex functions. */
 export async function runReleaseSmokeChecks(
   connection: Connection,
   readWorkers: () => Promise<readonly AllocationListEntry[]>,
   signal: AbortSignal,
-  since?: number,
+  { since, isRollback }: SmokeOccasion,
 ): Promise<CheckResult[]> {
   const { env } = connection;
-  const options = await resolveSmokeOptions(connection, "nomad", signal);
+  const usual = await resolveSmokeOptions(connection, "nomad", signal);
+  const options = isRollback ? { ...usual, maxSilence: allowForRestart(usual.maxSilence) } : usual;
   const cycle = Duration.minutes(readNumericWorkerSetting(env, "BINGX_MARKET_DATA_INTERVAL_MIN"));
   const convex = createConvexQueryClient(convexAddress(connection, "nomad"), signal);
   const checks: AcceptanceCheck[] = [

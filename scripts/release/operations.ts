@@ -16,8 +16,12 @@ export type StepProgressCallback = (line: string) => void;
 interface AppDeploy {
   /** Whether the operator must confirm the Terraform plan. False for an automatic rollback. */
   readonly confirm: boolean;
+  /** Whether the images have passed a release before. They then replace the running ones as fast as possible. */
+  readonly isRollback: boolean;
   /** Warnings to repeat at the confirmation prompt, because the build and plan output has scrolled them away. */
   readonly warnings: readonly string[];
+  /** Runs once the plan is made, before the confirmation. It also runs if the plan has no changes. */
+  readonly beforeConfirm: () => Promise<void>;
   /** Runs once the plan is approved, before the apply. It also runs if the plan has no changes. */
   readonly beforeApply: () => Promise<void>;
 }
@@ -58,7 +62,7 @@ export interface ReleaseOperations {
   deployApp(images: AppImages, deploy: AppDeploy): Promise<boolean>;
   /** Waits until every allocation of the app runs the images. @returns a summary @throws Error if one does not */
   waitForImages(images: AppImages): Promise<string>;
-  measureBaseline(): Promise<PreReleaseHealthBaseline>;
+  measureBaseline(signal: AbortSignal): Promise<PreReleaseHealthBaseline>;
   /**
    * Monitors the error rate and the worker after a release. A problem that existed before the release gives an
    * inconclusive result instead of a failure.

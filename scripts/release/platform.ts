@@ -26,6 +26,7 @@ import { runAcceptanceChecks, type CheckResult } from "../health/acceptance/resu
 import { DEPLOYED_BY_DATA_MOVE_MARKER, openReleaseHistory, type AppImages } from "../systems/app/release-history";
 import type { CommandContext } from "../systems/command-context";
 import type { NomadTokenAccessLevel } from "../systems/connection";
+import { ConsulCluster } from "../systems/consul/cluster";
 import { createConvexAccess } from "../systems/convex/access";
 import { ConvexInstance } from "../systems/convex/instance";
 import { formatUpdatedImageLock, imageLockPath, updateImageLock } from "../systems/image-lock";
@@ -38,7 +39,7 @@ import { listPrerequisites } from "../systems/terraform/manifest";
 import { synthesizeCached } from "../systems/terraform/synth-cache";
 import { Terraform } from "../systems/terraform/terraform";
 import { confirm as confirmWithOperator, type Consent } from "../command/confirm";
-import { synthesizeCandidate } from "./candidate";
+import { synthesizeCandidate, synthesizeRollback } from "./candidate";
 import type { AppSourceCodeReader } from "./app-source";
 import {
   createGatewayErrorRateSources,
@@ -46,11 +47,13 @@ import {
   runReleaseSmokeChecks,
   waitUntilAllocationsRunImages,
   waitForSmokeChecks,
+  type SmokeOccasion,
 } from "./checks";
 import { measureErrorRates, watchErrorRate } from "./error-rate";
 import { createConvexFunctionOperations } from "./functions";
 import { ReleaseImageBuilder } from "./images";
 import { listPreReleaseFailingCheckIds } from "./market-data-checks";
+import { withEarlyPromotion, type PromotionClients } from "./promotion";
 import { listServiceChecks } from "./service-checks";
 import { pullImages } from "../deploy/images/pull";
 import { checkWorkerStable, WORKER_STABLE_CHECK_ID } from "./worker-checks";
@@ -107,17 +110,24 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       `the app stack is not deployed\nA release can only update an app that is already running.\nFix: ${gvfx} deploy`,
     );
   };
-  const runSmokeChecks = async (since?: number): Promise<CheckResult[]> => [
-    ...(await runReleaseSmokeChecks(connection, readWorkers, signal, since)),
+  const runSmokeChecks = async (occasion: SmokeOccasion, stop = signal): Promise<CheckResult[]> => [
+    ...(await runReleaseSmokeChecks(connection, readWorkers, stop, occasion)),
     ...(await runAcceptanceChecks(
-      listServiceChecks(env, (job) => openNomad("reader").allocations(job), since),
-      signal,
+      listServiceChecks(env, (job) => openNomad("reader").allocations(job), occasion.since),
+      stop,
     )),
   ];
-  const runAllChecks = async (since?: number): Promise<CheckResult[]> => [
-    ...(await runSmokeChecks(since)),
-    ...(await runMarketDataReportChecks(connection, readWorkers, signal)),
+  const runAllChecks = async (occasion: SmokeOccasion, stop = signal): Promise<CheckResult[]> => [
+    ...(await runSmokeChecks(occasion, stop)),
+    ...(await runMarketDataReportChecks(connection, readWorkers, stop)),
   ];
+  const promoteEarly = (apply: () => Promise<void>): Promise<void> => {
+    const connect = (): PromotionClients => {
+      const { addresses, token, transport } = connection.consul();
+      return { nomad: openNomad("operator"), consul: new ConsulCluster(addresses, token, transport) };
+    };
+    return withEarlyPromotion({ connect, warn: write }, apply);
+  };
   /**
    * Refuses a release during an unfinished data move or restore, because new Convex functions could modify the partly
    * copied data.
@@ -178,7 +188,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       return pullImages(openNomad("operator"), job, { nodes: env.nodes.map(({ name }) => name), report, signal });
     },
     pinImages: (images) => void updateImageLock(imageLockPath(env), toLockEntries(images)),
-    async deployApp(images, { confirm, warnings, beforeApply }) {
+    async deployApp(images, { confirm, isRollback, warnings, beforeConfirm, beforeApply }) {
       // Plan with a copy of the image lock file, so that the real file never pins images that have not passed the
       // release's checks.
       const lockFile = join(releasesFolder(env.name), "candidate.lock.json");
@@ -199,12 +209,13 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       };
       const approved = await deployOneStack({ ...env, images: { ...env.images, lockFile } }, "app", {
         terraform,
-        synthesize: (candidate) => synthesizeCandidate(candidate, images),
+        synthesize: (candidate) => (isRollback ? synthesizeRollback : synthesizeCandidate)(candidate, images),
         lackedSecrets: (_, jobs) => describeMissingSecrets(connection, jobs),
+        beforeConfirm,
         consent,
         async underClaim(_, apply) {
           await begin();
-          await apply(trackDowntime);
+          await (isRollback ? promoteEarly(() => apply(trackDowntime)) : apply(trackDowntime));
         },
         // Deploy only the app stack: a release has already checked the other stacks, and a rollback must not need them.
         alone: true,
@@ -216,17 +227,18 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       });
       if (!approved || applied) return approved;
       // The plan has no changes, so Terraform did not prompt. Prompt here, because the Convex functions may change.
+      await beforeConfirm();
       if (!(await confirmWithOperator(consent, { ...UNCONFIRMED_RELEASE, question: "Deploy the Convex functions?" })))
         return false;
       await begin();
       return true;
     },
     waitForImages: (images) => waitUntilAllocationsRunImages(readJobs, images, { signal }),
-    async measureBaseline() {
+    async measureBaseline(stop) {
       const gateways = await createGatewayErrorRateSources(connection);
       const [errorRates, checks] = await Promise.all([
-        measureErrorRates({ gateways, duration: BASELINE_DURATION, signal }),
-        runAllChecks(),
+        measureErrorRates({ gateways, duration: BASELINE_DURATION, signal: stop }),
+        runAllChecks({}, stop),
       ]);
       return { errorRates, failingChecks: listPreReleaseFailingCheckIds(checks) };
     },
@@ -242,7 +254,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
     },
     runSmokeChecks(failing, after) {
       const runOnce = (): Promise<CheckResult[]> =>
-        after === "release" ? runAllChecks(deployBegan) : runSmokeChecks();
+        after === "release" ? runAllChecks({ since: deployBegan }) : runSmokeChecks({ isRollback: true });
       return waitForSmokeChecks(runOnce, failing, { signal });
     },
   };

@@ -18,6 +18,7 @@ import {
   type PreReleaseHealthBaseline,
   type ReleaseHistory,
 } from "../systems/app/release-history";
+import { monitorBaseline, type BaselineMonitor } from "./baseline";
 import { findCheckedJob, findFailedJob, ReleaseCheckFailed } from "./failure";
 import {
   beginRelease,
@@ -78,7 +79,12 @@ export class ReleaseProcedure {
   ) {}
 
   /** Builds and releases a commit. It replaces an unfinished release of another commit. */
-  async release(wanted: AppCommit): Promise<ReleaseResult> {
+  release(wanted: AppCommit): Promise<ReleaseResult> {
+    const monitor = monitorBaseline((signal) => this.operations.measureBaseline(signal), this.context.signal);
+    return this.buildAndDeploy(wanted, monitor).finally(monitor.stop);
+  }
+
+  private async buildAndDeploy(wanted: AppCommit, monitor: BaselineMonitor): Promise<ReleaseResult> {
     const { operations } = this;
     const { commit, subject } = wanted;
     const before = await this.step("Check the platform and the commit", async () => {
@@ -100,12 +106,12 @@ export class ReleaseProcedure {
       await operations.fetchFunctions(serving.functions);
       // If an unfinished release is deployed, do not measure its health as the baseline for the new one, because it has
       // not passed its checks.
-      const baseline = pending
-        ? (pending.baseline ?? HEALTHY_BASELINE)
-        : await this.step("Measure the running release", () => operations.measureBaseline());
+      if (pending) monitor.stop();
+      const readBaseline = async (): Promise<PreReleaseHealthBaseline> =>
+        pending ? (pending.baseline ?? HEALTHY_BASELINE) : this.step("Measure the running release", monitor.finish);
       const id = nextReleaseId(this.history);
       const release = { id, commit, subject, images, functions: commit, previous: serving.id, ...this.context.author };
-      return this.deployOrRevert({ ...release, kind: "release", baseline }, serving);
+      return this.deployOrRevert({ ...release, kind: "release" }, serving, readBaseline);
     });
   }
 
@@ -122,7 +128,7 @@ export class ReleaseProcedure {
       if (pending.failure !== undefined) return this.restore(pending, serving, true);
       await this.reviewFunctions(pending.functions, serving);
       await this.pull(pending.images);
-      return this.deployOrRevert(pending, serving);
+      return this.deployOrRevert(pending, serving, async () => pending.baseline!);
     });
   }
 
@@ -143,11 +149,18 @@ export class ReleaseProcedure {
     });
   }
 
-  private async deployOrRevert(release: PendingRelease, serving: Release): Promise<ReleaseResult> {
+  private async deployOrRevert(
+    planned: PendingRelease,
+    serving: Release,
+    readBaseline: () => Promise<PreReleaseHealthBaseline>,
+  ): Promise<ReleaseResult> {
     const { operations, context } = this;
+    const release = { ...planned };
     let warnings: string[];
     try {
-      if (!(await runDetectingSuspendOrDisconnect(() => this.deploy(release)))) return { outcome: "declined" };
+      const addBaseline = async (): Promise<void> => void (release.baseline = await readBaseline());
+      if (!(await runDetectingSuspendOrDisconnect(() => this.deploy(release, addBaseline))))
+        return { outcome: "declined" };
       warnings = await this.verify(release, release.baseline!);
     } catch (error) {
       // Do not roll back if the release failed before its Terraform plan was approved: the rollback would apply a plan
@@ -174,11 +187,13 @@ export class ReleaseProcedure {
   }
 
   /** Deploys the Convex functions before the images, because the new app may call functions that the old one lacks. */
-  private deploy(release: PendingRelease): Promise<boolean> {
+  private deploy(release: PendingRelease, beforeConfirm: () => Promise<void>): Promise<boolean> {
     return this.step("Deploy the Convex functions and the app stack", (report) =>
       this.operations.deployApp(release.images, {
         confirm: true,
+        isRollback: false,
         warnings: this.warnings,
+        beforeConfirm,
         beforeApply: async () => {
           await this.begin(release);
           await this.operations.deployFunctions(release.functions, report);
@@ -227,18 +242,20 @@ export class ReleaseProcedure {
   private async restore(pending: PendingRelease, target: Release, confirm: boolean): Promise<ReleaseResult> {
     const { operations } = this;
     await operations.fetchFunctions(target.functions);
-    await this.prepareRollback(target, confirm);
+    const prepared = this.prepareRollback(target, confirm);
     const approved = await this.step("Restore the app stack", () =>
       operations.deployApp(target.images, {
         confirm,
+        isRollback: true,
         warnings: this.warnings,
+        beforeConfirm: () => prepared.then(() => this.context.signal.throwIfAborted()),
         beforeApply: async () => {
           if (confirm) await this.begin(pending);
           await currentWriteGuard()?.check();
           operations.pinImages(target.images);
         },
       }),
-    );
+    ).finally(() => prepared);
     if (!approved) return { outcome: "declined" };
     await this.step("Check the allocations", () => operations.waitForImages(target.images));
     await this.step("Restore the Convex functions", (report) =>
@@ -258,7 +275,8 @@ export class ReleaseProcedure {
   }
 
   /**
-   * Warns about schema differences before a rollback, and pulls the images for a manual one.
+   * Warns about schema differences before a rollback, and pulls the images for a manual one. It never fails, and runs
+   * while Terraform plans.
    * @param isManual false for an automatic rollback, whose images are still on the nodes
    */
   private async prepareRollback(target: Release, isManual: boolean): Promise<void> {
@@ -283,7 +301,6 @@ export class ReleaseProcedure {
     if (changes.size > 0)
       await operations.reviewFunctions(target.functions).then((found) => this.warn(found), toWarning);
     await this.pull(target.images).catch(toWarning);
-    this.context.signal.throwIfAborted();
   }
 
   private async reviewFunctions(functions: string, serving: Release): Promise<void> {

@@ -19,7 +19,7 @@ export const WORKER_WRITES_CHECK_ID = "worker-writes";
  * The market data feeds that the worker polls over REST while it holds the app's ingest lock. Includes trades, because
  * the app discards the trade messages that it receives over WebSocket.
  */
-const POLLED_FEEDS: readonly Feed[] = ["trades", "open_interest", "mark_index"];
+export const POLLED_FEEDS: readonly Feed[] = ["trades", "open_interest", "mark_index"];
 const BASELINE_WINDOW = Duration.minutes(15);
 const LOCK_HINT = "wait until the lock is released";
 

@@ -90,8 +90,9 @@ export class PlatformDouble {
           if (this.defects.get(functions) === "functions refused") throw new Error("Schema validation failed");
           this.changes.push(`functions ${(this.functions = functions)}`);
         }),
-      deployApp: async (images, { confirm, beforeApply }) => {
+      deployApp: async (images, { confirm, beforeConfirm, beforeApply }) => {
         const changed = this.at("plan", () => images.backend.digest !== this.jobs.backend.digest);
+        await beforeConfirm();
         if (changed && confirm && ask && (await ask("Deploy app? [y/N] ")) !== "y") return false;
         await beforeApply();
         // Nomad deploys each job separately, and reverts only the unhealthy one.

@@ -96,6 +96,13 @@ export class NomadApi {
     return found ? deploymentSchema.parse(found) : undefined;
   }
 
+  /** Marks allocations of a running deployment as healthy, without waiting for their `min_healthy_time`. */
+  async markHealthy(deployment: string, allocations: readonly string[]): Promise<void> {
+    const body = { DeploymentID: deployment, HealthyAllocationIDs: allocations };
+    const response = await this.send(`/v1/deployment/allocation-health/${deployment}`, { method: "PUT", body });
+    parseBody(response, "the health of a deployment's allocations");
+  }
+
   /** @returns the ID of the job's evaluation */
   async registerJob(job: { readonly ID: string }): Promise<string> {
     const response = await this.send("/v1/jobs", { method: "PUT", body: { Job: job } });
