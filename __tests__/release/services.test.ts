@@ -19,10 +19,24 @@ function readJobs(digests: Record<string, string | null>) {
     const role = job === "gvfx-frontend" ? "frontend" : job === "gvfx-rl-service" ? "rlService" : "backend";
     const hook = { Lifecycle: { Hook: "prestart" }, Config: { image: "restic@sha256:0" } };
     const Tasks = [hook, { Config: { image: `app@${digests[job] ?? NEW[role].digest}` } }];
-    return digests[job] === null ? undefined : { Versions: [{ Version: 0, TaskGroups: [{ Tasks }] }] };
+    return digests[job] === null ? undefined : { Version: 0, TaskGroups: [{ Tasks }] };
   };
   return readAppJobImages({ read, allocations: async () => [running], latestDeployment: async () => undefined }, env);
 }
+
+test("an allocation of an earlier job version has that version's image, or none if Nomad has discarded the version", async () => {
+  const version = (Version: number) => ({
+    Version,
+    TaskGroups: [{ Tasks: [{ Config: { image: `app@v${Version}` } }] }],
+  });
+  const nomad = {
+    read: async (path: string) => (path.includes("/versions") ? { Versions: [version(2), version(1)] } : version(2)),
+    allocations: async () => [2, 1, 0].map((JobVersion) => ({ ...running, JobVersion })),
+    latestDeployment: async () => undefined,
+  };
+  const [{ registered, allocations }] = (await readAppJobImages(nomad, env))!;
+  expect([registered, ...allocations.map(({ digest }) => digest)]).toEqual(["v2", "v2", "v1", undefined]);
+});
 
 test("a release waits for a service with an app image, and fails if Nomad has reverted it", async () => {
   const wait = (digests: Record<string, string>) =>

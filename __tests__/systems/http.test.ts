@@ -2,6 +2,7 @@
 import { createServer, type Server } from "node:http";
 import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
+import { gzipSync } from "node:zlib";
 import { Duration } from "../../contracts/units";
 import { request, requestHedged } from "../../scripts/systems/http";
 import { makeCertificates } from "../health/doctor/doubles/certificates";
@@ -17,6 +18,11 @@ beforeAll(async () => {
     if (requested.url === "/reset") return requested.socket.resetAndDestroy();
     if (requested.url === "/silent/key") return;
     if (requested.url === "/key") return response.end("value");
+    if (requested.url?.startsWith("/gzip/")) {
+      const packed = gzipSync(Buffer.alloc(parseInt(requested.url.slice("/gzip/".length)), "a"));
+      response.setHeader("content-encoding", "gzip");
+      return response.end(requested.url.endsWith("cut") ? packed.subarray(0, -4) : packed);
+    }
     let received = 0;
     for await (const chunk of requested) received += (chunk as Buffer).length;
     if (requested.method === "POST") return response.end(String(received));
@@ -37,6 +43,13 @@ test("a buffered response over the size limit is an error; a streamed one has no
   const onData = (piece: Buffer) => void (size += piece.length);
   const { text } = await request(address(), { onData, responseTimeout: Duration.ms(200) });
   expect([size, text]).toEqual([PIECES * PIECE.length, ""]);
+});
+
+test("a compressed response is unpacked, and is an error if it is truncated or unpacks beyond the size limit", async () => {
+  const read = (size: string) => request(`${address()}/gzip/${size}`, { compress: true });
+  expect((await read("3")).text).toBe("aaa");
+  await expect(read("3-cut")).rejects.toMatchObject({ name: "Unreachable", reason: "other" });
+  await expect(read(`${PIECES * PIECE.length}`)).rejects.toMatchObject({ reason: "too-large" });
 });
 
 test("a binary request body is sent without being re-encoded as text", async () => {
@@ -66,6 +79,9 @@ test("a connection is reused only with reuseConnections set, and only for a GET 
   const clientPort = async (options = {}) => (await request(url, { ca, reuseConnections: true, ...options })).text;
   try {
     const first = await clientPort();
+    expect(await clientPort()).toBe(first);
+    // A hedged read aborts its signal when it ends, which must not close the shared connection.
+    await requestHedged("Nomad", [url], "/", { ca, reuseConnections: true });
     expect(await clientPort()).toBe(first);
     await expect(clientPort({ ca: undefined })).rejects.toMatchObject({ reason: "untrusted" });
     expect([await clientPort({ method: "POST" }), await clientPort({ reuseConnections: false })]).not.toContain(first);

@@ -76,7 +76,7 @@ export interface Connection {
    * @param purpose what the token must permit, for the error message
    * @throws MissingCredential
    */
-  secrets(purpose: string): SecretStore;
+  secrets(purpose: string, transport?: TransportOptions): SecretStore;
   /**
    * Returns a Vault client, for operations other than reading and writing secrets.
    * @throws MissingCredential, or Error when the environment has no Vault
@@ -106,6 +106,24 @@ export interface Connection {
   probeHosts(): readonly NetworkProbeHost[];
   /** Fetches JSON over HTTP directly from a Nomad allocation's port, bypassing the gateway. */
   readAllocation(allocation: AllocationAddress, path: string, signal?: AbortSignal): Promise<unknown>;
+}
+
+/** Returns the endpoint with further transport options, which override its own. */
+export function extendTransport<Endpoint extends { readonly transport?: TransportOptions }>(
+  endpoint: Endpoint,
+  options: TransportOptions | undefined,
+): Endpoint {
+  return { ...endpoint, transport: { ...endpoint.transport, ...options } };
+}
+
+/** Returns a connection whose requests to Nomad, Consul and the secret store have further transport options. */
+export function withTransport(connection: Connection, options: TransportOptions): Connection {
+  return {
+    ...connection,
+    nomad: (role) => extendTransport(connection.nomad(role), options),
+    consul: ((who: "anybody") => extendTransport(connection.consul(who), options)) as Connection["consul"],
+    secrets: (purpose, transport) => connection.secrets(purpose, { ...options, ...transport }),
+  };
 }
 
 /** Returns the result of `open`, or undefined when a credential is missing. */

@@ -4,11 +4,13 @@
  */
 import http from "node:http";
 import https from "node:https";
+import { gunzipSync } from "node:zlib";
 import { HttpsProxyAgent } from "https-proxy-agent";
 import { NODE_KEEPALIVE_IDLE_MS } from "../../contracts/keepalive";
 import { Duration } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
 import { findProxy } from "./proxy";
+import { createConcurrencyLimiter, type ConcurrencyLimiter } from "../command/concurrency";
 import { runGuardedWrite } from "../command/write-guard";
 
 /**
@@ -29,6 +31,13 @@ const SHARED_AGENT = new https.Agent({
   timeout: 1_000,
   autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT_TIMEOUT.milliseconds,
 });
+/**
+ * Most concurrent requests to one server with `reuseConnections`. Nomad rejects a client's connections beyond 100
+ * (`http_max_conns_per_client`), so this leaves room for a second command.
+ */
+const MAX_SHARED_CONNECTIONS = 40;
+/** The agent's own `maxSockets` would count the wait for a connection against a request's timeouts. */
+const limiterByHost = new Map<string, ConcurrencyLimiter>();
 
 /** Why a request got no HTTP response. */
 type UnreachableReason =
@@ -86,8 +95,13 @@ export interface TransportOptions {
   readonly auth?: string;
   /** Connects to this Unix socket instead of the URL's host. */
   readonly socketPath?: string;
-  /** Shares TLS connections within a burst of GET requests, which saves their handshakes. @default false */
+  /**
+   * Shares a limited number of TLS connections within a burst of GET requests, which saves their handshakes.
+   * @default false
+   */
   readonly reuseConnections?: boolean;
+  /** Asks the server to compress a response that is not streamed. @default false */
+  readonly compress?: boolean;
   /** Aborts the request. */
   readonly signal?: AbortSignal;
   /** Time allowed to establish the connection. @default 5 s */
@@ -123,6 +137,12 @@ export interface ClockOffset {
 /** Sends one HTTP request. @throws Unreachable when there is no HTTP response */
 export function request(url: string, options: RequestOptions = {}): Promise<HttpResponse> {
   const { method = "GET" } = options;
+  if (method === "GET" && options.reuseConnections) {
+    const { host } = new URL(url);
+    const limit = limiterByHost.get(host) ?? createConcurrencyLimiter(MAX_SHARED_CONNECTIONS);
+    limiterByHost.set(host, limit);
+    return limit(() => sendRequest(url, options));
+  }
   if (method === "GET" || method === "HEAD") return sendRequest(url, options);
   // Name only the host: a webhook's path is a secret.
   return runGuardedWrite(() => sendRequest(url, options), `send a ${method} request to ${new URL(url).host}`);
@@ -140,6 +160,7 @@ function sendRequest(url: string, options: RequestOptions): Promise<HttpResponse
     connectTimeout = CONNECT_TIMEOUT,
     responseTimeout = RESPONSE_TIMEOUT,
   } = options;
+  const compress = options.compress && !onData;
   const limits = { autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT_TIMEOUT.milliseconds, keepAlive: false };
 
   return new Promise((resolve, reject) => {
@@ -167,7 +188,11 @@ function sendRequest(url: string, options: RequestOptions): Promise<HttpResponse
       ...(options.auth ? { auth: options.auth } : {}),
       ...(options.socketPath ? { socketPath: options.socketPath } : {}),
       ...(options.serverName ? { servername: options.serverName } : {}),
-      headers: { ...headers, ...(body === undefined ? {} : { "content-length": Buffer.byteLength(body) }) },
+      headers: {
+        ...headers,
+        ...(compress ? { "accept-encoding": "gzip" } : {}),
+        ...(body === undefined ? {} : { "content-length": Buffer.byteLength(body) }),
+      },
     });
     const connectTimer = setTimeout(
       () => failed(new Unreachable("timeout", `${route} did not answer within ${connectTimeout}`)),
@@ -217,16 +242,23 @@ function sendRequest(url: string, options: RequestOptions): Promise<HttpResponse
         }
         chunks.push(chunk);
         length += chunk.length;
-        if (length > MAX_BODY_BYTES)
-          send.destroy(new Unreachable("too-large", `${host} answered with more than ${MAX_BODY_BYTES} bytes`, true));
+        if (length > MAX_BODY_BYTES) send.destroy(tooLarge(host));
       });
       response.once("error", failed);
       response.once("end", () => {
         settle();
+        let content = Buffer.concat(chunks);
+        try {
+          if (compress && length > 0 && response.headers["content-encoding"] === "gzip")
+            content = gunzipSync(content, { maxOutputLength: MAX_BODY_BYTES });
+        } catch (error) {
+          const { code } = error as NodeJS.ErrnoException;
+          return failed(code === "ERR_BUFFER_TOO_LARGE" ? tooLarge(host) : (error as Error));
+        }
         resolve({
           status: response.statusCode ?? 0,
           headers: response.headers,
-          text: Buffer.concat(chunks).toString("utf8"),
+          text: content.toString("utf8"),
           clockOffset: estimateClockOffset(response.headers.date, sentAt, arrivedAt),
         });
       });
@@ -234,6 +266,9 @@ function sendRequest(url: string, options: RequestOptions): Promise<HttpResponse
     send.end(body);
   });
 }
+
+const tooLarge = (host: string): Unreachable =>
+  new Unreachable("too-large", `${host} answered with more than ${MAX_BODY_BYTES} bytes`, true);
 
 interface FailoverOptions extends RequestOptions {
   /**

@@ -5,7 +5,8 @@
 import { quoteShellWord } from "../../contracts/shell";
 import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtempSync, writeFileSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -133,10 +134,11 @@ export function buildSshArguments(target: SshTarget, knownHosts: string, command
  * @throws SshFailure when it did not run to its end
  */
 export async function runScript(target: SshTarget, script: string, options: RunScriptOptions = {}): Promise<string[]> {
-  const folder = await mkdtemp(join(tmpdir(), "gvfx-ssh-"));
+  // Prepare synchronously, so that ssh starts before the caller's other requests occupy the event loop.
+  const folder = mkdtempSync(join(tmpdir(), "gvfx-ssh-"));
   try {
     const knownHosts = join(folder, "known_hosts");
-    await writeFile(knownHosts, `${target.name} ${target.hostKey}\n`, { mode: 0o600 });
+    writeFileSync(knownHosts, `${target.name} ${target.hostKey}\n`, { mode: 0o600 });
     const signal = combineWithClaimRevokedSignal(options.signal);
     return await runGuardedWrite(
       () => run(target, buildSshArguments(target, knownHosts), script, { ...options, signal }),
@@ -240,10 +242,10 @@ export async function runInteractive(
   { terminal, program = "ssh" }: { readonly terminal: boolean; readonly program?: string },
 ): Promise<number> {
   refuseInDryRun(`run a command on ${target.name}`);
-  const folder = await mkdtemp(join(tmpdir(), "gvfx-ssh-"));
+  const folder = mkdtempSync(join(tmpdir(), "gvfx-ssh-"));
   try {
     const knownHosts = join(folder, "known_hosts");
-    await writeFile(knownHosts, `${target.name} ${target.hostKey}\n`, { mode: 0o600 });
+    writeFileSync(knownHosts, `${target.name} ${target.hostKey}\n`, { mode: 0o600 });
     const [, ...args] = buildSshArguments(target, knownHosts, wrapWithSudo(command.map(quoteShellWord).join(" ")));
     const ssh = spawn(program, [terminal ? "-t" : "-T", ...args], { stdio: "inherit" });
     return await new Promise((resolve, reject) => {

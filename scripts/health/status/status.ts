@@ -6,7 +6,12 @@ import type { MarketDataReport } from "../../../contracts/market-data-report";
 import type { OpenPage } from "../../../runtime/guardian/paging/conditions";
 import { createBackfillConnections } from "../../data/backfill/backfill-access";
 import { readRecoveryKitStatus, type RecoveryKitFreshness } from "../../keys/kit/status";
-import { openClientIfCredentialsSet, type Connection, type SuggestedCommandLines } from "../../systems/connection";
+import {
+  openClientIfCredentialsSet,
+  withTransport,
+  type Connection,
+  type SuggestedCommandLines,
+} from "../../systems/connection";
 import { listAppNodeNomadUrls } from "../../systems/nomad/certificates";
 import { createCommandHints } from "../../systems/connect";
 import { openAdminKeyStore } from "../../systems/convex/admin-key-store";
@@ -19,7 +24,7 @@ import type { TradingHaltState } from "../../trading/state";
 import { findIncompleteProcedureProblems, readProceduresInProgress, type ObservedProceduresInProgress } from "./claims";
 import { assessContinuousBackup, readBackupReports, type ContinuousBackupStatus } from "./continuous-backup";
 import { findMarketDataStatusProblems, deriveMarketDataStatus } from "./market-data";
-import { observePlatform, tryQuery } from "./observation";
+import { observePlatform, tryQuery, type PlatformStatusClients } from "./observation";
 import { findOpenAlertProblems } from "./pages";
 import { findPositionProblems } from "./positions";
 import {
@@ -42,7 +47,7 @@ import {
   type QueryResult,
 } from "./report";
 import { findReleaseProblems, readReleaseStatus, type ObservedRelease } from "./release";
-import { createPlatformStatusClients, STATUS_REQUEST_OPTIONS } from "./sources";
+import { createPlatformStatusClients, shareConnection, STATUS_REQUEST_OPTIONS } from "./sources";
 import { findStorageProblems, listUnmeasuredDisks, readStorageStatus, type StorageStatus } from "./storage";
 import { findTradingAgentProblems, findTradingHaltProblems } from "./trading";
 import { readUntrustedVersions } from "./versions";
@@ -50,10 +55,14 @@ import { readTradingAgentStatus, type TradingAgentStatus } from "../../trading/a
 import type { PlatformStatus } from "./platform-status";
 
 /** Collects an environment's status. @throws Error when an environment variable names an unreadable file */
-export async function collectPlatformStatus(connection: Connection): Promise<PlatformStatus> {
+export async function collectPlatformStatus(given: Connection): Promise<PlatformStatus> {
+  const connection = shareConnection(given);
   const { env } = connection;
   const help = createCommandHints(env);
   const sources = createPlatformStatusClients(connection);
+  // Start the two queries that need SSH first, because they are the slowest.
+  const earlyFeeds = tryQuery(() => readFeedAgesIfLeased(connection, sources, help));
+  const observed = observePlatform(sources);
   // Double the timeout, because reading the unresolved alerts takes two requests: to Nomad, then to the guardian job.
   const signal = AbortSignal.timeout(2 * STATUS_REQUEST_OPTIONS.responseTimeout.milliseconds);
   const pages = tryQuery(() => readOpenAlertsAndSilences(connection, signal));
@@ -61,7 +70,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
   const positions = readPositionsStatus(connection, "skip");
   const versions = readUntrustedVersions(connection);
   const [platform, backup, reports, storage, ends, claims, kit, trading, agent, release, feedAges] = await Promise.all([
-    observePlatform(sources),
+    observed,
     tryQuery(async () => [await readBackupFreshness(env, sources.nomad(), help)]),
     tryQuery(() => readBackupReports(sources.nomad())),
     tryQuery(() => readStorageStatus(env, sources.nomad(), new Date())),
@@ -71,12 +80,7 @@ export async function collectPlatformStatus(connection: Connection): Promise<Pla
     readTradingStateIfHalted(createTradingHaltClients(connection)),
     readTradingAgentStatus(connection),
     readReleaseStatus(connection),
-    // Start the slowest query, the age of the market data feeds, without waiting for the other queries. It is needed
-    // only if Consul shows that the worker runs on Nomad.
-    tryQuery(async () => {
-      const { owner, lease } = await sources.lease().readKeys();
-      return owner?.value === "nomad" && lease.session ? readFeedAges(connection, help) : undefined;
-    }),
+    earlyFeeds,
   ]);
   const continuousBackup =
     "value" in reports ? { value: assessContinuousBackup(env, reports.value, platform, help, new Date()) } : reports;
@@ -116,8 +120,31 @@ function holdsLeaseOnNomad({ lease }: ObservedPlatform): boolean {
   return "value" in lease && lease.value.owner === "nomad" && lease.value.verdict === "held";
 }
 
-async function readFeedAges(connection: Connection, help: SuggestedCommandLines): Promise<DataFreshness[]> {
-  await requireAdminKey(connection);
+/** Reads the feeds' ages if Consul's keys show that the worker runs on Nomad, without waiting for the other queries. */
+async function readFeedAgesIfLeased(
+  connection: Connection,
+  sources: PlatformStatusClients,
+  help: SuggestedCommandLines,
+): Promise<DataFreshness[] | undefined> {
+  const keys = sources.lease().readKeys();
+  const ended = new AbortController();
+  const adminKey = requireAdminKey(withTransport(connection, { signal: ended.signal }));
+  // A failure to read the admin key counts only if the key is needed.
+  adminKey.catch(() => undefined);
+  try {
+    const { owner, lease } = await keys;
+    return owner?.value === "nomad" && lease.session ? await readFeedAges(connection, help, adminKey) : undefined;
+  } finally {
+    ended.abort();
+  }
+}
+
+async function readFeedAges(
+  connection: Connection,
+  help: SuggestedCommandLines,
+  adminKey = requireAdminKey(connection),
+): Promise<DataFreshness[]> {
+  await adminKey;
   return measureMarketDataFreshness(connection.env, createBackfillConnections(connection, "nomad").data, help);
 }
 

@@ -26,6 +26,7 @@ import {
 } from "../../../runtime/guardian/rehearsals";
 import { formatDuration, formatTable } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
+import { settleAll } from "../../command/settle";
 import type { SuggestedCommandLines } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";
 import { type ObservedPlatform, type QueryResult, type StatusProblem } from "./report";
@@ -44,9 +45,6 @@ export async function readStorageStatus(
   now: Date,
 ): Promise<StorageStatus> {
   const { backupVariable, rehearsals, disks } = storageSettings(env);
-  const [runs = {}, results = {}, usage = {}] = await Promise.all(
-    [backupVariable, REHEARSAL_STATUS_VARIABLE, DISK_USAGE_VARIABLE].map((path) => nomad.variable(path)),
-  );
   const limits = {
     data: { ...disks.data, node: env.dataPlane.node },
     backup: { ...disks.backup, node: getBackupNode(env).name },
@@ -54,7 +52,11 @@ export async function readStorageStatus(
   const monitored = Object.keys(selectMonitoredJobs(listJobRecords(env))).filter(
     (job) => !env.app?.jobs?.[job.slice(DECLARED_JOB_PREFIX.length)]?.paused,
   );
-  const failures = (await nomad.lastRuns(monitored)).flatMap(({ job, problem, isReported, hasOwnError }) =>
+  const [[runs = {}, results = {}, usage = {}], lastRuns] = await settleAll([
+    Promise.all([backupVariable, REHEARSAL_STATUS_VARIABLE, DISK_USAGE_VARIABLE].map((path) => nomad.variable(path))),
+    nomad.lastRuns(monitored),
+  ]);
+  const failures = lastRuns.flatMap(({ job, problem, isReported, hasOwnError }) =>
     problem && !(isReported && hasOwnError) ? [{ job, problem, pages: [`failed-run:${job}`] }] : [],
   );
   if ((runs.lastFailure ?? "") > (runs.lastSuccess ?? ""))

@@ -6,7 +6,7 @@ import type { Environment, Lab } from "../../../environments/schema";
 import { readCredentials } from "../credentials";
 import type { ProcessEnvVariables } from "../../command/io";
 import type { DockerClient } from "../docker";
-import { NOMAD_TOKEN_OUTPUTS, type Connection } from "../connection";
+import { extendTransport, NOMAD_TOKEN_OUTPUTS, type Connection } from "../connection";
 import { requireJson } from "../http";
 import { findMachineSshTarget } from "../machines";
 import { NomadSecretStore } from "../nomad/secret-store";
@@ -105,10 +105,10 @@ export function connectToLab(
         transport: { ca: consul.caPem, responseTimeout: RESPONSE_TIMEOUT },
       };
     },
-    secrets: (purpose) =>
+    secrets: (purpose, transport) =>
       env.vault
-        ? new VaultSecretStore(connection.vault(purpose), env.vault.kvMount)
-        : new NomadSecretStore(connection.nomad("operator")),
+        ? new VaultSecretStore(connection.vault(purpose, transport), env.vault.kvMount)
+        : new NomadSecretStore(extendTransport(connection.nomad("operator"), transport)),
     vault(_purpose, transport) {
       const { vault } = readLabEndpointsAndCredentials(env);
       if (!vault) throw new Error(`"${env.name}" has no Vault`);

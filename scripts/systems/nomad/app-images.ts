@@ -18,21 +18,18 @@ export interface AppJobImages {
   readonly allocations: readonly { readonly digest: string | undefined; readonly healthy: boolean }[];
 }
 
-const versionsSchema = z.object({
-  /** The job's versions, newest first. */
-  Versions: z.array(
+const jobSchema = z.object({
+  Version: z.number(),
+  TaskGroups: z.array(
     z.object({
-      Version: z.number(),
-      TaskGroups: z.array(
-        z.object({
-          Tasks: z.array(
-            z.object({ Lifecycle: z.object({}).nullish(), Config: z.object({ image: z.string().optional() }) }),
-          ),
-        }),
+      Tasks: z.array(
+        z.object({ Lifecycle: z.object({}).nullish(), Config: z.object({ image: z.string().optional() }) }),
       ),
     }),
   ),
 });
+/** A job's versions, newest first. */
+const versionsSchema = z.object({ Versions: z.array(jobSchema) });
 
 /**
  * Returns the images of the app's long-running jobs, with the API's first, and of the deployed services that have an
@@ -46,8 +43,16 @@ export async function readAppJobImages(
   const readJob = async ([job, role]: [string, AppImageRole]): Promise<AppJobImages | undefined> => {
     // Read the deployment before the allocations, so that a finished deployment is never paired with stale allocations.
     const deployment = await nomad.latestDeployment(job);
-    const allocations = await nomad.allocations(job);
-    const found = await nomad.read(`/v1/job/${job}/versions?diffs=false`, `Nomad's versions of ${job}`);
+    const allocations = (await nomad.allocations(job)).filter(
+      (it) => it.DesiredStatus === "run" && ["pending", "running"].includes(it.ClientStatus),
+    );
+    const current = jobSchema.optional().parse(await nomad.read(`/v1/job/${job}`, `Nomad's job ${job}`));
+    // Read the earlier versions only if one still runs. Nomad keeps six, and each contains the job's programs.
+    const found =
+      current &&
+      (allocations.every(({ JobVersion }) => JobVersion === current.Version)
+        ? { Versions: [current] }
+        : await nomad.read(`/v1/job/${job}/versions?diffs=false`, `Nomad's versions of ${job}`));
     if (found === undefined) return undefined;
     const digests = versionsSchema.parse(found).Versions.map(({ Version, TaskGroups }) => {
       const main = TaskGroups[0].Tasks.find(({ Lifecycle }) => !Lifecycle);
@@ -58,12 +63,10 @@ export async function readAppJobImages(
       role,
       registered: digests[0][1],
       deploying: deployment !== undefined && !FINISHED_DEPLOYMENT_STATUSES.includes(deployment.Status),
-      allocations: allocations
-        .filter((it) => it.DesiredStatus === "run" && ["pending", "running"].includes(it.ClientStatus))
-        .map((it) => ({
-          digest: new Map(digests).get(it.JobVersion),
-          healthy: it.ClientStatus === "running" && it.DeploymentStatus?.Healthy !== false,
-        })),
+      allocations: allocations.map((it) => ({
+        digest: new Map(digests).get(it.JobVersion),
+        healthy: it.ClientStatus === "running" && it.DeploymentStatus?.Healthy !== false,
+      })),
     };
   };
   const roles = listJobRecords({ services }).flatMap(({ job, appImage, runs }): [string, AppImageRole][] =>

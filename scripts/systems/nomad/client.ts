@@ -5,6 +5,8 @@ import { findLastFinishedBatchJobRun } from "../../../runtime/guardian/declared-
 import { findLastFinishedPeriodicRuns, type FinishedPeriodicJobRun } from "../../../runtime/guardian/failed-runs";
 import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills";
 import type { SystemJobRollout } from "../../../runtime/shared/version-skew";
+import { shareInFlight } from "../../command/concurrency";
+import { settleAll } from "../../command/settle";
 import { NomadApi, parseBody, type NomadEndpoint } from "./api";
 import { allocationsSchema, deploymentSchema, nodesSchema, variableSchema, formatTaskEvent } from "./schemas";
 
@@ -80,6 +82,10 @@ const taskStateSchema = z.enum(["pending", "running", "dead"]);
 
 export class NomadClient {
   private readonly api: NomadApi;
+  private readonly read = shareInFlight(
+    (path: string) => this.api.send(path),
+    (path) => path,
+  );
 
   constructor(endpoint: NomadEndpoint) {
     this.api = new NomadApi(endpoint);
@@ -94,9 +100,8 @@ export class NomadClient {
 
   /** Lists the servers in the responding server's gossip pool, and marks the leader if there is one. */
   async servers(): Promise<NomadServer[]> {
-    const leader = await this.leader();
-    const { Members } = peersSchema.parse(await this.get("/v1/agent/members", "Nomad's servers"));
-    return Members.map(({ Name, Addr, Status }) => ({
+    const [leader, peers] = await settleAll([this.leader(), this.get("/v1/agent/members", "Nomad's servers")]);
+    return peersSchema.parse(peers).Members.map(({ Name, Addr, Status }) => ({
       name: Name.replace(/\.[^.]*$/, ""),
       address: Addr,
       alive: Status === "alive",
@@ -106,7 +111,7 @@ export class NomadClient {
 
   /** Items of a variable; undefined when there is none. */
   async variable(path: string): Promise<Readonly<Record<string, string>> | undefined> {
-    const response = await this.api.send(`/v1/var/${path}?stale`);
+    const response = await this.read(`/v1/var/${path}?stale`);
     if (response.status === 404) return undefined;
     return variableSchema.parse(parseBody(response, `Nomad's variable ${path}`)).Items;
   }
@@ -228,6 +233,6 @@ export class NomadClient {
   }
 
   private async get(path: string, what: string): Promise<unknown> {
-    return parseBody(await this.api.send(path), what);
+    return parseBody(await this.read(path), what);
   }
 }

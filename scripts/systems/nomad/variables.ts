@@ -7,8 +7,8 @@ import { variableSchema } from "./schemas";
 
 export type VariableItems = Readonly<Record<string, string>>;
 
-/** Number of variables read concurrently. */
-const READ_CONCURRENCY = 8;
+/** Number of variables read concurrently: a quarter of the connections that Nomad allows a client. */
+const READ_CONCURRENCY = 25;
 
 export class NomadVariablesClient {
   private readonly api: NomadApi;

@@ -7,7 +7,13 @@ import { gvfxInvocation } from "../../command/invocation";
 import { readTlsAndAuthSettings, readCaFromVariables } from "../client-variables";
 import { MissingCredential, readCredentials, type OperatorCredentials } from "../credentials";
 import type { ProcessEnvVariables } from "../../command/io";
-import { NOMAD_TOKEN_OUTPUTS, type ConsulEndpoint, type Connection, type NomadTokenAccessLevel } from "../connection";
+import {
+  extendTransport,
+  NOMAD_TOKEN_OUTPUTS,
+  type ConsulEndpoint,
+  type Connection,
+  type NomadTokenAccessLevel,
+} from "../connection";
 import { request, requireJson } from "../http";
 import { findMachineSshTarget } from "../machines";
 import { listOperatorProbeHosts } from "./probe-hosts";
@@ -67,10 +73,10 @@ export function connectAsOperator(
         caVariable: "CONSUL_CACERT",
       } as ConsulEndpoint;
     }) as Connection["consul"],
-    secrets: (purpose) =>
+    secrets: (purpose, transport) =>
       env.vault
-        ? new VaultSecretStore(connection.vault(purpose), env.vault.kvMount)
-        : new NomadSecretStore(connection.nomad("operator")),
+        ? new VaultSecretStore(connection.vault(purpose, transport), env.vault.kvMount)
+        : new NomadSecretStore(extendTransport(connection.nomad("operator"), transport)),
     vault(purpose, transport) {
       if (!env.vault) throw new Error(`"${env.name}" has no Vault`);
       const { vaultToken, vaultCa, vaultClient, vaultNamespace } = readVaultCredentials(variables, readFile);
