@@ -9,7 +9,7 @@ import { errorMessage } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
 import { EXIT_CODE, declareExitCodes } from "../../command/exit-codes";
 import { declareModes, refuseFlags } from "../../command/modes";
-import type { Connection } from "../../systems/connection";
+import { extendTransport, type Connection } from "../../systems/connection";
 import { NomadClient } from "../../systems/nomad/client";
 import { resolveJobName } from "../../systems/nomad/job-names";
 import { NomadTaskLogs } from "../../systems/nomad/task-logs";
@@ -73,7 +73,8 @@ export function logsAndExecCommands(environment: () => Environment, io: LogsAndE
     attach = (node, command, interactive) => runInteractive(node, command, { terminal: interactive }),
   } = io;
   const nomad = (connection: Connection, role: "reader" | "operator"): Pick<NomadClient, "allocations" | "taskLog"> =>
-    io.nomad?.(connection) ?? new NomadClient(connection.nomad(role));
+    io.nomad?.(connection) ??
+    new NomadClient(extendTransport(connection.nomad(role), { reuseConnections: true, compress: true }));
   const run = createCommandActionFactory(environment, io);
   const logs: Command = declareModes(new Command("logs"), "reads")
     .description("print or search the logs of a job or a node")

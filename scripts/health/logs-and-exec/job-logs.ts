@@ -23,6 +23,7 @@ interface JobLogSources<Node extends { readonly name: string }> {
  * log API takes.
  */
 const BYTES_PER_LINE = 250;
+const STREAMS = ["stdout", "stderr"] as const;
 
 const NO_LOG =
   "Nomad returned no log: the task never started, its node is down, its files were garbage-collected, or the token may not read logs";
@@ -43,12 +44,14 @@ export async function printJobLogs<Node extends { readonly name: string }>(
   const failed =
     ended.find((it) => it.status === "failed" || it.status === "lost") ?? (tasks.length === 0 ? ended[0] : undefined);
   if (failed) {
-    for (const { name, lastEvent } of failed.tasks) {
+    const logs = failed.tasks.map(({ name }) =>
+      STREAMS.map((stream) => client.taskLog(failed.id, name, stream, tail * BYTES_PER_LINE).catch(() => undefined)),
+    );
+    for (const [index, { name, lastEvent }] of failed.tasks.entries()) {
       const prefix = `${failed.node}/${name} (${failed.status} ${failed.id.slice(0, 8)})`;
       write(`${prefix} | ${lastEvent}`);
       let readable = false;
-      for (const stream of ["stdout", "stderr"] as const) {
-        const text = await client.taskLog(failed.id, name, stream, tail * BYTES_PER_LINE).catch(() => undefined);
+      for await (const text of logs[index]) {
         readable ||= text !== undefined;
         for (const line of text?.trimEnd().split("\n").slice(-tail).filter(Boolean) ?? []) write(`${prefix} | ${line}`);
       }
