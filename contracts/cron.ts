@@ -102,11 +102,17 @@ export function findDstAffectedHours(expression: string, timeZone: string, from 
   const [, hours] = parseCron(expression);
   if (hours.length === 24) return [];
   const format = new Intl.DateTimeFormat("en", { timeZone, hour: "numeric", hourCycle: "h23" });
-  const local = Array.from({ length: 366 * 24 }, (_, hour) => Number(format.format(from + hour * HOUR_MS)));
-  const shifted = local.slice(1).flatMap((hour, index) => {
-    const next = (local[index] + 1) % 24;
-    return hour === next ? [] : [hour === local[index] ? hour : next];
-  });
+  const localHour = (elapsed: number): number => Number(format.format(from + elapsed * HOUR_MS));
+  const shifted: number[] = [];
+  for (let start = 0; start < 366 * 24; start += 24) {
+    // Formatting is slow, so skip a day that ends at the hour at which it began.
+    if (localHour(start) === localHour(start + 24)) continue;
+    for (let elapsed = start; elapsed < start + 24; elapsed++) {
+      const [previous, hour] = [localHour(elapsed), localHour(elapsed + 1)];
+      const expected = (previous + 1) % 24;
+      if (hour !== expected) shifted.push(hour === previous ? hour : expected);
+    }
+  }
   return hours.filter((hour) => shifted.includes(hour));
 }
 

@@ -96,15 +96,23 @@ export function allPairs(catalog: MarketCatalog): string[] {
 
 /** Returns the entries of `pairs` that are an alias of another entry. */
 export function findAliasPairs(pairs: readonly string[]): string[] {
-  return pairs.filter((pair) => (resolvePair(pairs, pair) ?? pair) !== pair);
+  // Reversed, so that the first spelling of a pair wins, as in resolvePair.
+  const entries = new Map(pairs.map((pair) => [normalizePair(pair), pair] as const).reverse());
+  const gold = entries.get("XAUTUSDT");
+  return pairs.filter((pair) => {
+    const key = normalizePair(pair);
+    return ((GOLD_ALIASES.includes(key) ? gold : entries.get(key)) ?? pair) !== pair;
+  });
 }
 
 /**
  * Returns the pairs that the app ingests: `bingxOverride` if it is set, or else the catalog's pairs without aliases.
  */
 export function ingestedPairs(markets: MarketCatalog & { readonly bingxOverride?: readonly string[] }): string[] {
+  if (markets.bingxOverride) return [...markets.bingxOverride];
   const pairs = allPairs(markets);
-  return [...(markets.bingxOverride ?? pairs.filter((pair) => !findAliasPairs(pairs).includes(pair)))];
+  const aliases = new Set(findAliasPairs(pairs));
+  return pairs.filter((pair) => !aliases.has(pair));
 }
 
 /** Returns an error message for each pair that is listed twice, within one section or across both. */

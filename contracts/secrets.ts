@@ -269,12 +269,20 @@ export function isOptionalAppSecret({ path, required }: Secret): boolean {
   return !required && path.startsWith(DECLARED_SECRETS_FOLDER);
 }
 
+/** The catalog of each environment. Every job asks for it several times, and building it visits every job. */
+const catalogs = new WeakMap<SecretDeclarations, readonly Secret[]>();
+
 /**
  * Returns an environment's secret catalog: SECRETS, its `app.secrets` and the other names that its `services` list, with
  * its `app.jobs` and `services` added as readers. Each added secret has its own path, so that it does not move when its
- * readers change.
+ * readers change. The environment must not be modified afterwards.
  */
-export function buildSecretCatalog({ app, services }: SecretDeclarations): readonly Secret[] {
+export function buildSecretCatalog(environment: SecretDeclarations): readonly Secret[] {
+  if (!catalogs.has(environment)) catalogs.set(environment, collectSecrets(environment));
+  return catalogs.get(environment)!;
+}
+
+function collectSecrets({ app, services }: SecretDeclarations): readonly Secret[] {
   if (!app && !services) return SECRETS;
   const declare = (field: string, readers: JobName[], required: boolean, purpose: string): Secret => ({
     field,

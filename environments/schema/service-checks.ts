@@ -3,7 +3,7 @@ import { posix } from "node:path";
 import { DECLARED_SERVICE_PREFIX, parseSecretEntry } from "../../contracts/declared-services";
 import { buildEnvContract } from "../../contracts/env";
 import { APP_IMAGE_ROLES, UNPINNED_DIGEST } from "../../contracts/images";
-import { SECRET_LIKE_NAME_PATTERN, SECRETS, buildSecretCatalog } from "../../contracts/secrets";
+import { SECRET_LIKE_NAME_PATTERN, SECRETS, buildSecretCatalog, type Secret } from "../../contracts/secrets";
 import { IMAGE_NAME_PATTERN } from "../../contracts/service-images";
 import { TRADINGVIEW_COOKIES } from "../../contracts/tradingview";
 import type { Environment } from "../schema";
@@ -24,14 +24,16 @@ const NOMAD_FOLDER = /^\/(alloc|local|secrets)(\/|$)/;
 const SWITCH = /^(yes|no|true|false|0|1)$/i;
 
 export function validateServices(env: Environment): ValidationFinding[] {
+  // Not `env` itself, whose catalog would be cached before main.ts can change it.
+  const catalog = buildSecretCatalog({ app: env.app, services: env.services });
   return Object.entries(env.services ?? {}).flatMap(([name, block]) =>
     [
       ...checkName(name),
       ...checkImage(env, block),
       ...checkPlacement(env, block),
-      ...checkCommand(env, block),
+      ...checkCommand(catalog, block),
       ...checkSecrets(env, block),
-      ...checkSettings(env, block),
+      ...checkSettings(env, catalog, block),
     ].flatMap(([field, message]) => (message ? [{ path: `services.${name}${field && `.${field}`}`, message }] : [])),
   );
 }
@@ -85,7 +87,7 @@ function checkPlacement({ nodes }: Environment, block: DeclaredService): Problem
   ];
 }
 
-function checkCommand(env: Environment, { command, appImage, secrets = [] }: DeclaredService): Problem[] {
+function checkCommand(catalog: readonly Secret[], { command, appImage, secrets = [] }: DeclaredService): Problem[] {
   if (!command)
     return [
       [
@@ -98,7 +100,7 @@ function checkCommand(env: Environment, { command, appImage, secrets = [] }: Dec
   const useShell = `Fix: use sh -c: ${formatAsShellCommand(command)}`;
   const conditional = findShellAndOrOperator(command);
   const assigned = [...text.matchAll(/(?<![\w$-])([A-Z]\w*)=["']?([^\s"'$]+)/g)].find(([, key, value]) =>
-    holdsSecret(env, key, value),
+    holdsSecret(catalog, key, value),
   );
   const unexpanded = secrets
     .map((entry) => parseSecretEntry(entry).variable)
@@ -136,20 +138,24 @@ function checkSecrets(env: Environment, { secrets = [], appImage }: DeclaredServ
   });
 }
 
-function checkSettings(env: Environment, { settings = {}, secrets = [], appImage }: DeclaredService): Problem[] {
+function checkSettings(
+  env: Environment,
+  catalog: readonly Secret[],
+  { settings = {}, secrets = [], appImage }: DeclaredService,
+): Problem[] {
   const contract = buildEnvContract(env);
   const findBackendError = (key: string, value: string): Problem[1] =>
     findKeyError(key) || (contract.some((entry) => entry.key === key) && findSettingError(key, value, contract));
   return Object.entries(settings).map(([key, value]) => [
     `settings.${key}`,
     (secrets.some((entry) => parseSecretEntry(entry).variable === key) && "is also in secrets. Fix: remove it here") ||
-      (holdsSecret(env, key, value) &&
+      (holdsSecret(catalog, key, value) &&
         "names a secret, which anyone who reads the job could see. Fix: move its name to secrets") ||
       (appImage === "backend" && findBackendError(key, value)),
   ]);
 }
 
-function holdsSecret(env: Environment, key: string, value: string): boolean {
-  if (buildSecretCatalog(env).some(({ field }) => field === key)) return true;
+function holdsSecret(catalog: readonly Secret[], key: string, value: string): boolean {
+  if (catalog.some(({ field }) => field === key)) return true;
   return SECRET_LIKE_NAME_PATTERN.test(key.toUpperCase()) && !SWITCH.test(value);
 }

@@ -71,11 +71,22 @@ export async function synthesizeUncached(environment: Environment, app = findPro
   // Read the stacks before they reach the output folder, where another command may replace them.
   let stacks: SynthResult["stacks"] = {};
   const write = (outdir: string): void => {
-    synthesize(environment, outdir);
+    withoutTokenStackTraces(() => synthesize(environment, outdir));
     stacks = readSynthesizedStacks(outdir);
   };
   installStacks(environment, write, process.env);
   return { stacks, held: guardrailCount() };
+}
+
+/** Keeps cdktf from capturing a stack trace for every token, as scripts/synth.cjs does for its whole process. */
+function withoutTokenStackTraces(work: () => void): void {
+  const { captureStackTrace } = Error;
+  if (!process.env.GVFX_STACK_TRACES) Error.captureStackTrace = () => undefined;
+  try {
+    work();
+  } finally {
+    Error.captureStackTrace = captureStackTrace;
+  }
 }
 
 function readStacksIfComplete(folder: string): SynthResult["stacks"] | undefined {

@@ -222,10 +222,11 @@ function userAndOperatorFlows(env: Environment, specs: readonly JobSpec[]): Netw
     { id: NON_JOB_PARTICIPANT_IDS.users, group: tailnet.userGroup },
     { id: NON_JOB_PARTICIPANT_IDS.operators, group: tailnet.operatorGroup },
   ];
+  const { grants } = tailnetPolicy(env);
   return people.flatMap(({ id, group }) =>
     listeners.flatMap((listener) => {
-      const granted = tailnetPolicy(env)
-        .grants.filter((grant) => grant.src.includes(group) && grant.dst.some((dst) => listener.tags.includes(dst)))
+      const granted = grants
+        .filter((grant) => grant.src.includes(group) && grant.dst.some((dst) => listener.tags.includes(dst)))
         .flatMap((grant) => grant.ip);
       const ports = listener.ports.filter((port) => granted.includes(`tcp:${port}`)).map(String);
       return ports.length ? [{ from: id, to: listener.to, ports, what: "granted by the tailnet policy" }] : [];
