@@ -286,7 +286,9 @@ export function describeRolloutEffect(before: JsonObject, after: JsonObject): st
   if (after.Type === "sysbatch" || after.Periodic !== undefined) return "its next run uses the new version";
   if (isInPlaceChange(before, after)) return "running allocations are not restarted";
   if (Number(canaries) > 0)
-    return `${pluralize(Number(canaries), "canary", "canaries")} first, then one allocation at a time`;
+    return `${pluralize(Number(canaries), "canary", "canaries")} first, then ${
+      Number(canaries) < Number(group.Count) ? "one allocation at a time" : "the old allocations stop"
+    }`;
   return after.Type === "system"
     ? "one node at a time"
     : "the allocation is stopped, then replaced: a short interruption";
@@ -302,8 +304,9 @@ function isInPlaceChange(before: JsonObject, after: JsonObject): boolean {
 /** Describes the items added to and removed from a comma-separated list, or reports that it was reordered. */
 export function describeCommaSeparatedListChange(before: string, after: string): string | undefined {
   const [was, is] = [before, after].map((text) => text.split(",").filter((member) => member !== ""));
-  const added = is.filter((member) => !was.includes(member));
-  const removed = was.filter((member) => !is.includes(member));
+  const [old, current] = [new Set(was), new Set(is)];
+  const added = is.filter((member) => !old.has(member));
+  const removed = was.filter((member) => !current.has(member));
   if (added.length + removed.length === 0)
     return is.length === was.length && before !== after ? "reordered" : undefined;
   return [
