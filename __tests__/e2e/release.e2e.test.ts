@@ -3,10 +3,8 @@
  * GVFX_APP_SOURCE names a checkout, which the test clones. Convex is the lab's double, which records the deployed
  * modules and does not run them.
  */
-import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { appendFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { FRONTEND_PROXY_PREFIX } from "../../contracts/http";
 import { kvPaths } from "../../contracts/kv";
@@ -18,6 +16,7 @@ import { connect } from "../../scripts/systems/connect";
 import { createConvexAccess } from "../../scripts/systems/convex/access";
 import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/support/terraform";
+import { AppClone, findMissingAppImages } from "./support/app-clone";
 import { carriedRate, loadMissing } from "./support/sustainable-rate";
 import { interruptCommands, runCli } from "./support/lab-cli";
 import {
@@ -35,63 +34,50 @@ import { sampleWorkerProcesses } from "./support/worker-processes";
 
 const API = "http://127.0.0.1:18787";
 const TRAFFIC = `/v1/kv/${kvPaths(namespace).traffic}`;
-const HEALTH_ROUTE = "backend/src/api/routes/health.ts";
 const SERVER = "backend/src/api/server.ts";
-const MEASURE = /Measure the running release/;
+const PULL = /Pull the images onto the nodes/;
 const WATCH = /Watch the error rate and the worker \.\.\./;
 const FAILS_HALF = 'process.uptime() > 20 && Math.random() < 0.5 && !request.url.endsWith("/health")';
-const source = readAppCheckoutSettings(process.env);
-const missing = source && !source.only ? undefined : "GVFX_APP_SOURCE does not give all three images";
 
-describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
-  let app: string;
+describeUnless(findMissingAppImages() ?? loadMissing(), "releases of the real app", () => {
+  let app: AppClone;
   let traffic: string;
   let original: Awaited<ReturnType<typeof observe>>;
   let released: typeof original;
 
-  const git = (...args: string[]) =>
-    execFileSync("git", ["-C", app, "-c", "user.name=test", "-c", "user.email=test@example.com", ...args], {
-      encoding: "utf8",
-    }).trim();
-  const edit = (file: string, from: string, to: string) => {
-    const text = readFileSync(join(app, file), "utf8");
-    expect(text).toContain(from);
-    writeFileSync(join(app, file), text.replace(from, to));
-  };
   const failRequests = (fault: string) =>
-    edit(SERVER, "app.fetch", `((request) => (${fault} ? new Response(null, { status: 500 }) : app.fetch(request)))`);
-  const commit = (subject: string) => void (git("add", "--all"), git("commit", "--quiet", "--message", subject));
-  const release = () =>
-    `release --yes --source ${app} --build-arg TORCH=cpu FONTS=system${source!.caFile ? ` --ca-file ${source!.caFile}` : ""}`;
+    app.edit(
+      SERVER,
+      "app.fetch",
+      `((request) => (${fault} ? new Response(null, { status: 500 }) : app.fetch(request)))`,
+    );
 
   beforeAll(async () => {
-    app = mkdtempSync(join(tmpdir(), "gvfx-app-"));
-    git("clone", "--quiet", source!.checkout, ".");
+    app = new AppClone(readAppCheckoutSettings(process.env)!);
     traffic = (await requestConsul(`${TRAFFIC}?raw`)).text;
     await requestConsul(TRAFFIC, { method: "PUT", body: "nomad" });
     // A new lab's worker is still ingesting its first rows.
     await eventually(240, async () => void (await runCli("smoke")));
     original = await observe();
-    expect(original.commits).toEqual([git("rev-parse", "HEAD")]);
+    expect(original.commits).toEqual([app.git("rev-parse", "HEAD")]);
   }, 360_000);
   afterAll(async () => {
     interruptCommands();
     await requestConsul(TRAFFIC, { method: "PUT", body: traffic });
-    rmSync(app, { recursive: true, force: true });
+    app.remove();
   });
 
   step("a one-line change is released without a failed request", 30, async () => {
-    edit(HEALTH_ROUTE, 'status: "ok"', 'status: "ok", edited: true');
-    commit("Change one line");
+    app.changeOneLine();
     const stored = await measureRegistry();
-    const { status, failed, workers } = await runUnderLoad(release(), MEASURE);
+    const { status, failed, workers } = await runUnderLoad(app.releaseCommand(), PULL);
     expect({ status, failed }).toEqual({ status: 0, failed: 0 });
     expect(workers).toHaveLength(2);
     const pushed = (await measureRegistry()) - stored;
     log(`pushed ${pushed} KiB`);
     expect(pushed * 1_024).toBeLessThan(10e6);
     released = await observe();
-    expect(released).toMatchObject({ health: { edited: true }, commits: [git("rev-parse", "HEAD")], pinned: true });
+    expect(released).toMatchObject({ health: { edited: true }, commits: [app.git("rev-parse", "HEAD")], pinned: true });
     expect(released.modules.map(({ path }) => path)).toContain("data.js");
     expect(released.untouched).toEqual(original.untouched);
     // No stack has a pending change: neither the app, nor the guardian or the backup.
@@ -101,10 +87,10 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
 
   step("a release that is healthy for 20 s and then fails half of its requests rolls itself back", 30, async () => {
     failRequests(FAILS_HALF);
-    appendFileSync(join(app, "convex/data.ts"), "\nexport const addedByBadRelease = 1;\n");
-    commit("Fail half of the requests");
+    appendFileSync(join(app.folder, "convex/data.ts"), "\nexport const addedByBadRelease = 1;\n");
+    app.commit("Fail half of the requests");
     let modulesMeanwhile: Promise<unknown> | undefined;
-    const { status, output } = await runUnderLoad(release(), MEASURE, (line) => {
+    const { status, output } = await runUnderLoad(app.releaseCommand(), PULL, (line) => {
       if (WATCH.test(line)) modulesMeanwhile = readConvexModules();
     });
     expect(status).toBe(1);
@@ -117,6 +103,8 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
     const { status, failed, workers } = await runUnderLoad("release roll-back --yes");
     expect({ status, failed }).toEqual({ status: 0, failed: 0 });
     expect(workers).toHaveLength(2);
+    const { output } = await runCli("deploy data-plane app cutover --yes");
+    expect(output.match(/no change/g)).toHaveLength(3);
     const { health, commits, pinned, untouched } = original;
     expect(await observe()).toEqual({
       health,
@@ -150,16 +138,16 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
     "on an idle platform, a release is not rolled back for an image pull that outlasts Nomad's healthy deadline, or for one failing page load",
     30,
     async () => {
-      git("reset", "--quiet", "--hard", original.commits[0]);
+      app.git("reset", "--quiet", "--hard", original.commits[0]);
       failRequests('request.url.includes("/broken")');
       // At 1 Mbit/s, the two nodes need a little more than the deadline for this file.
       const deadline = environment.rollout.healthyDeadline.milliseconds / 1_000;
-      writeFileSync(join(app, "backend/src/ballast.bin"), randomBytes(deadline * 64_000));
-      commit("Break one page");
+      writeFileSync(join(app.folder, "backend/src/ballast.bin"), randomBytes(deadline * 64_000));
+      app.commit("Break one page");
       const shape = (line: string) => inMachine("registry-tailnet", "tc", "qdisc", ...line.split(" "));
       await shape("replace dev tailscale0 root tbf rate 1mbit burst 128kb latency 2s");
       let page: Promise<{ status: number }[]> | undefined;
-      const { status, output } = await runLogged(release(), (line) => {
+      const { status, output } = await runLogged(app.releaseCommand(), (line) => {
         if (/api 0 of \d+ failed/.test(line))
           page ??= Promise.all(
             [1, 2, 3, 4, 5, 6].map((id) => request(`http://127.0.0.1:13000${FRONTEND_PROXY_PREFIX}/broken/${id}`)),
@@ -173,10 +161,10 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
 
   check("idle: a release whose worker crashes every minute is rolled back, even without user traffic", 20, async () => {
     const before = await observe();
-    git("reset", "--quiet", "--hard", original.commits[0]);
-    appendFileSync(join(app, "backend/src/jobs/worker.ts"), "setTimeout(() => process.exit(1), 58_000);\n");
-    commit("Crash the worker");
-    const { status, output } = await runLogged(release());
+    app.git("reset", "--quiet", "--hard", original.commits[0]);
+    appendFileSync(join(app.folder, "backend/src/jobs/worker.ts"), "setTimeout(() => process.exit(1), 58_000);\n");
+    app.commit("Crash the worker");
+    const { status, output } = await runLogged(app.releaseCommand());
     expect([status, output]).toEqual([1, expect.stringContaining("rolled back: the worker crashed")]);
     expect(await observe()).toEqual(before);
   });
@@ -186,15 +174,15 @@ describeUnless(missing ?? loadMissing(), "releases of the real app", () => {
     30,
     async () => {
       const before = await observe();
-      git("reset", "--quiet", "--hard", original.commits[0]);
+      app.git("reset", "--quiet", "--hard", original.commits[0]);
       failRequests(FAILS_HALF);
-      commit("Fail half of the requests");
+      app.commit("Fail half of the requests");
       const interrupt = new AbortController();
       const onLine = (line: string) => void (WATCH.test(line) && interrupt.abort());
-      await runCli(release(), { signal: interrupt.signal, onLine, accept: [130] });
-      appendFileSync(join(app, "README.md"), "No fix.\n");
-      commit("Fix nothing");
-      const { status, output } = await runLogged(release());
+      await runCli(app.releaseCommand(), { signal: interrupt.signal, onLine, accept: [130] });
+      appendFileSync(join(app.folder, "README.md"), "No fix.\n");
+      app.commit("Fix nothing");
+      const { status, output } = await runLogged(app.releaseCommand());
       expect([status, output]).toEqual([1, expect.stringMatching(/rolled back: \d+ of \d+ requests to api failed/)]);
       expect(await observe()).toEqual(before);
     },

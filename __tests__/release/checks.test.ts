@@ -2,7 +2,7 @@
 import { UNPINNED_IMAGES } from "../../contracts/images";
 import { failedOutcome, inconclusiveOutcome, passedOutcome } from "../../scripts/command/outcome";
 import { assessRelease, findReleaseProblems, formatReleaseSection } from "../../scripts/health/status/release";
-import { waitUntilAllocationsRunImages, waitForSmokeChecks } from "../../scripts/release/checks";
+import { allowForRestart, waitUntilAllocationsRunImages, waitForSmokeChecks } from "../../scripts/release/checks";
 import { findRegressions, listPreReleaseFailingCheckIds } from "../../scripts/release/market-data-checks";
 import {
   createReleaseHistoryStore,
@@ -11,6 +11,7 @@ import {
 } from "../../scripts/systems/app/release-history";
 import type { AppJobImages } from "../../scripts/systems/nomad/app-images";
 import { problem } from "../command/support/problem";
+import { environment } from "../jobs/support/example-environment";
 import { imagesOf } from "./support/platform-double";
 
 const [OLD, NEW] = ["a".repeat(40), "b".repeat(40)];
@@ -165,3 +166,12 @@ test.each([
     expect(findRegressions(checks(after), listPreReleaseFailingCheckIds(checks(before)))).toHaveLength(count);
   },
 );
+
+test("after a rollback, only the polled feeds get time for the worker's restart", () => {
+  const { maxSilence } = environment.coverage;
+  const extended = Object.entries(allowForRestart(maxSilence)).flatMap(([feed, limit]) => {
+    const added = limit.seconds - maxSilence[feed as keyof typeof maxSilence].seconds;
+    return added === 0 ? [] : [[feed, added]];
+  });
+  expect(Object.fromEntries(extended)).toEqual({ trades: 300, open_interest: 300, mark_index: 300 });
+});

@@ -11,7 +11,7 @@
 #   RL_SERVICE_TIMEOUT_MS = "1200000"
 
 # kill timeout 20 min: requests in flight finish before the app is stopped, and the longest takes that
-# long; one canary, then one replica at a time
+# long
 job "gvfx-api" {
   type        = "service"
   region      = "global"
@@ -20,7 +20,7 @@ job "gvfx-api" {
   priority    = 60
 
   meta {
-    rationale = "kill timeout 20 min: requests in flight finish before the app is stopped, and the longest takes that long; one canary, then one replica at a time"
+    rationale = "kill timeout 20 min: requests in flight finish before the app is stopped, and the longest takes that long"
     variables = "36957f486373c12d"
   }
 
@@ -45,7 +45,7 @@ job "gvfx-api" {
       min_healthy_time  = "10s"
       healthy_deadline  = "5m"
       progress_deadline = "0s"
-      canary            = 1
+      canary            = 2
       auto_promote      = true
       auto_revert       = true
     }
@@ -90,11 +90,11 @@ job "gvfx-api" {
         type     = "http"
         path     = "/health"
         port     = "http"
-        interval = "5s"
-        timeout  = "3s"
+        interval = "1s"
+        timeout  = "5s"
 
         check_restart {
-          limit = 24
+          limit = 120
           grace = "5m"
         }
       }

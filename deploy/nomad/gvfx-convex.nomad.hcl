@@ -338,7 +338,7 @@ job "gvfx-convex" {
       }
 
       resources {
-        cpu    = 50
+        cpu    = 1000
         memory = 64
       }
 

@@ -41,7 +41,7 @@ job "gvfx-frontend" {
       min_healthy_time  = "10s"
       healthy_deadline  = "5m"
       progress_deadline = "0s"
-      canary            = 1
+      canary            = 2
       auto_promote      = true
       auto_revert       = true
     }

@@ -1020,7 +1020,7 @@ job "gvfx-metrics" {
       }
 
       resources {
-        cpu    = 50
+        cpu    = 100
         memory = 64
       }
 

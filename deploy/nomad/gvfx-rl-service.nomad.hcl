@@ -260,7 +260,7 @@ job "gvfx-rl-service" {
       }
 
       resources {
-        cpu    = 50
+        cpu    = 1200
         memory = 64
       }
 

@@ -41,7 +41,11 @@ export async function withEarlyPromotion(options: PromotionOptions, apply: () =>
     const clients = options.connect();
     const promote = createPromoter(clients, job, (await clients.nomad.latestDeployment(job))?.ID, options.clock);
     const polling = { ms: Infinity, everyMs: POLL_INTERVAL.milliseconds, signal, clock: options.clock };
-    void pollUntil(() => promote().catch(warnOnce), () => signal.aborted, polling).catch(warnOnce);
+    void pollUntil(
+      () => promote().catch(warnOnce),
+      () => signal.aborted,
+      polling,
+    ).catch(warnOnce);
   };
   await Promise.all(CANARY_JOBS.map((job) => startPromoting(job).catch(warnOnce)));
   await apply().finally(() => stopping.abort());
@@ -65,10 +69,17 @@ function createPromoter(
         it.ClientStatus === "running" &&
         typeof it.DeploymentStatus?.Healthy !== "boolean",
     );
-    const passing = await selectHealthyAllocations(starting.map(({ ID }) => ({ id: ID, job })), consul);
+    const passing = await selectHealthyAllocations(
+      starting.map(({ ID }) => ({ id: ID, job })),
+      consul,
+    );
     const now = Number(clock?.now() ?? performance.now());
     passingSince = new Map(passing.map(({ id }) => [id, passingSince.get(id) ?? now]));
     const ready = [...passingSince].filter(([, since]) => now - since >= GATEWAY_DISCOVERY.milliseconds);
-    if (ready.length > 0) await nomad.markHealthy(deployment.ID, ready.map(([id]) => id));
+    if (ready.length > 0)
+      await nomad.markHealthy(
+        deployment.ID,
+        ready.map(([id]) => id),
+      );
   };
 }
