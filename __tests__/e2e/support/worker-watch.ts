@@ -13,7 +13,8 @@ import { environment, eventually } from "./lab-fixture";
 
 /**
  * Prints a line when a worker appears, and again when it has gone. Its interval begins at its start time in /proc, and
- * ends at the first sample without it, so it contains the whole time in which it ran.
+ * ends at the first sample without it, so it contains the whole time in which it ran. It follows the newest pid,
+ * because listing /proc for each sample would take CPU that the lab needs.
  */
 const SAMPLER = String.raw`
 import json, os, sys, time
@@ -30,11 +31,22 @@ def find(pid):
         return {"instance": "%s %s" % (machine, pid), "machine": machine, "from": began}
     except (OSError, IndexError):
         return None
-alive, first_seen = {}, {}
+def is_process(pid):
+    try:
+        os.close(os.pidfd_open(pid))
+        return True
+    except OSError:
+        return False
+alive, young, newest = {}, {}, float("inf")
 while True:
-    first_seen = {pid: first_seen.get(pid, now()) for pid in os.listdir("/proc") if pid.isdigit()}
-    # A process becomes a worker soon after its fork, or never.
-    for pid in set(alive) | {pid for pid, since in first_seen.items() if now() - since < 10000}:
+    previous, newest, sampled = newest, int(read(".", "loadavg").split()[-1]), now()
+    # List all processes at the start, and when the pids wrap around.
+    listed = range(previous + 1, newest + 1) if previous <= newest else [int(it) for it in os.listdir("/proc") if it.isdigit()]
+    young.update(dict.fromkeys(listed, sampled))
+    # A process becomes a worker soon after its fork, or never. Threads have pids too, and so has an unfinished fork.
+    processes = {pid for pid in young if is_process(pid)}
+    young = {pid: at for pid, at in young.items() if sampled - at < (10000 if pid in processes else 500)}
+    for pid in processes | set(alive):
         worker = find(pid)
         if worker and pid not in alive:
             alive[pid] = worker
