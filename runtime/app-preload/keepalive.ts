@@ -1,6 +1,7 @@
 /**
  * Shortens TCP keepalive on the app's connections to the gateway, Convex and Postgres. Bun's fetch and the Postgres
  * client override the kernel's idle time with 60 s. Fetch exposes neither a setting nor its socket, so this calls libc.
+ * Bun's WebSocket has no keepalive at all, so this also turns it on in the worker.
  */
 import { readdirSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -14,6 +15,7 @@ interface Libc {
 }
 
 const [IPPROTO_TCP, TCP_KEEPIDLE, TCP_KEEPINTVL, TCP_KEEPCNT] = [6, 4, 5, 6];
+const [SOL_SOCKET, SO_KEEPALIVE] = [1, 9];
 const OPTIONS = [
   [TCP_KEEPINTVL, KEEPALIVE.intervalSeconds],
   [TCP_KEEPCNT, KEEPALIVE.probes],
@@ -24,8 +26,12 @@ const HTTPS_PORT = 443;
 /** Interval between scans for new sockets. It is below the keepalive idle time, so that no first probe is late. */
 const SWEEP_INTERVAL_MS = (KEEPALIVE.idleSeconds * 1_000) / 2;
 
-/** Periodically shortens the TCP keepalive timers of this process's sockets. Does not turn keepalive on for any. */
-export function startTcpKeepaliveTuning(): void {
+/**
+ * Periodically shortens the TCP keepalive timers of this process's sockets.
+ * @param turnsOn whether to also turn keepalive on for each. The worker only listens to the exchange's stream, so it
+ * would never notice that an exit node or a router has dropped that connection, and never reconnect
+ */
+export function startTcpKeepaliveTuning(turnsOn: boolean): void {
   let libc: Libc | undefined;
   const timer = setInterval(() => {
     try {
@@ -34,7 +40,7 @@ export function startTcpKeepaliveTuning(): void {
       clearInterval(timer);
       return console.warn(`gvfx: a call to a dead node takes 70 s to fail, without libc: ${describeError(error)}`);
     }
-    for (const descriptor of listDescriptors()) shortenKeepalive(libc, descriptor);
+    for (const descriptor of listDescriptors()) shortenKeepalive(libc, descriptor, turnsOn);
   }, SWEEP_INTERVAL_MS).unref();
 }
 
@@ -56,9 +62,11 @@ function listDescriptors(): number[] {
 }
 
 /** Shortens a socket's TCP keepalive timers. Does nothing if the descriptor is not a connected TCP socket. */
-function shortenKeepalive(libc: Libc, descriptor: number): void {
+function shortenKeepalive(libc: Libc, descriptor: number, turnsOn: boolean): void {
   const peer = Buffer.alloc(128);
   if (libc.getpeername(descriptor, peer, Uint32Array.of(peer.length)) !== 0) return;
+  // This does nothing if keepalive is on. The timers default to the task's kernel settings, which equal OPTIONS.
+  if (turnsOn) libc.setsockopt(descriptor, SOL_SOCKET, SO_KEEPALIVE, Int32Array.of(1), 4);
   // Read the peer's port, which is at byte 2 of both sockaddr_in and sockaddr_in6.
   if (peer.readUInt16BE(2) === HTTPS_PORT) return;
   for (const [option, value] of OPTIONS) {

@@ -41,7 +41,7 @@ function install(folder: string): void {
     isApi || isWorker ? wrapFetchWithCircuitBreaker(send, gate, isCorrecting) : send,
     fetch,
   );
-  startTcpKeepaliveTuning();
+  startTcpKeepaliveTuning(isWorker);
   // Install the guard first, so that it also covers the routes that are added to the API below.
   guardBunServers(Bun);
   if (!isApi && !isWorker) return;

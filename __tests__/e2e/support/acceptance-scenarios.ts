@@ -120,6 +120,8 @@ export async function loseNode(node: string, workers: WorkerWatch): Promise<void
           (await onLaptop(`${GVFX} smoke --json`, { accept: [0, 1, 2, 3] })).output,
         );
         expect(checks.find(({ id }) => id === "alive")).toMatchObject({ outcome: { verdict: "pass" } });
+        // A poll also writes order books, but only the stream keeps those of all pairs fresh.
+        expect(checks.find(({ id }) => id === "fresh")!.outcome.detail).not.toContain("orderbook");
       });
     }
   } finally {
