@@ -20,8 +20,14 @@ import { CAN_LINK_NODES, LinkedNodes, LOCAL, REMOTE, type Program } from "./supp
 const canRun = CAN_LINK_NODES && ["haproxy", "bun"].every((name) => spawnSync(name, ["-v"]).status === 0);
 const until = createWait({ ms: 60_000, everyMs: 100 });
 
-/** Double of a replica. It holds every POST, without reading its body, until SIGUSR2. */
+/** Double of a replica. It holds every POST, without reading its body, and every WebSocket until SIGUSR2. */
 const REPLICA = `const held = [];
+require("node:http").createServer().listen(443).on("upgrade", ({ headers }, socket) => {
+  const accept = require("node:crypto").hash("sha1", headers["sec-websocket-key"] + "258EAFA5-E914-47DA-95CA-C5AB0DC85B11", "base64");
+  socket.on("error", () => {}).write(["HTTP/1.1 101 OK", "Upgrade: websocket", "Connection: Upgrade", "Sec-WebSocket-Accept: " + accept, "", ""].join("\\r\\n"));
+  held.push(() => socket.write("\\x81\\x03200", "latin1"));
+  console.log("held");
+});
 require("node:http").createServer({ requestTimeout: 0 }, (request, response) => {
   if (request.method !== "POST") return response.end();
   held.push(() => request.on("end", () => response.end()).resume());
@@ -39,6 +45,12 @@ const SOCKET = `const socket = require("node:net").connect(8000, "${REMOTE}", ()
   socket.setKeepAlive(true, 60000).write("POST / HTTP/1.0\\r\\n\\r\\n");
 });
 socket.on("data", (text) => console.log(String(text).split(" ")[1])).on("error", ({ code }) => console.log(code));`;
+
+/** Double of the worker's market data stream, which only listens. It uses the exchange's port, without TLS. */
+const STREAM = `import { startTcpKeepaliveTuning } from "./runtime/app-preload/keepalive";
+startTcpKeepaliveTuning(process.argv[2] === "worker");
+const end = (result) => { console.log(result); process.exit(); };
+Object.assign(new WebSocket("ws://${REMOTE}:443"), { onmessage: ({ data }) => end(data), onclose: () => end("closed") });`;
 
 const CLI = `import { request } from "./scripts/systems/http";
 import { Duration } from "./contracts/units";
@@ -73,6 +85,7 @@ function listCallers(): Record<string, Caller> {
     "gateway to legacy": fetchWith(["bun"], GATEWAY, "legacy"),
     API: { ...fetchWith(["bun"], DIRECT), env: preloaded },
     "API's socket": { command: ["bun", path("socket.cjs")], env: preloaded },
+    "worker's stream": { command: ["bun", path("stream.cjs"), "worker"] },
     frontend: { ...fetchWith([process.execPath], DIRECT), env: { NODE_OPTIONS: `--require=${path("keepalive.cjs")}` } },
     CLI: { command: [process.execPath, path("cli.cjs"), DIRECT] },
   };
@@ -96,8 +109,10 @@ function writePrograms(): void {
     "app-preload.mjs": readRuntimeProgram("app-preload.mjs"),
   };
   for (const [name, text] of Object.entries(files)) writeFileSync(path(name), text);
-  const stdin = { contents: CLI, resolveDir: join(__dirname, "../..") };
-  buildSync({ stdin, bundle: true, platform: "node", outfile: path("cli.cjs") });
+  for (const [name, contents] of Object.entries({ "cli.cjs": CLI, "stream.cjs": STREAM })) {
+    const stdin = { contents, resolveDir: join(__dirname, "../..") };
+    buildSync({ stdin, bundle: true, platform: "node", outfile: path(name) });
+  }
 }
 
 /** Starts a replica, the gateways and the callers, and returns once the replica holds every call. */
@@ -142,6 +157,7 @@ const allSucceed = (callers: object) => Object.fromEntries(Object.keys(callers).
         "planted gateway": fetchWith(["bun"], PLANTED_GATEWAY),
         "planted Bun": fetchWith(["bun"], DIRECT),
         "planted Node": fetchWith([process.execPath], DIRECT),
+        "planted stream": { command: ["bun", path("stream.cjs")] },
       });
       nodes.silence();
       const diedAt = performance.now();
@@ -155,11 +171,13 @@ const allSucceed = (callers: object) => Object.fromEntries(Object.keys(callers).
         "gateway to legacy": "502",
         API: expect.stringMatching(/^E[A-Z]+$/),
         "API's socket": expect.stringMatching(/^E[A-Z]+$/),
+        "worker's stream": "closed",
         frontend: "ETIMEDOUT",
         CLI: expect.stringContaining("ETIMEDOUT"),
         "planted gateway": "waiting",
         "planted Bun": "waiting",
         "planted Node": "waiting",
+        "planted stream": "waiting",
       });
       // An earlier end would also cut calls during a pause of the tailnet.
       expect(Math.min(...calls.map(([, { endedAt = Infinity }]) => endedAt - diedAt))).toBeGreaterThan(17_000);

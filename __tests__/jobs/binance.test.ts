@@ -18,8 +18,17 @@ test("the Binance backfill job has one task group per kind of data, and tells th
 test("every Binance backfill task gets the app's database URL and no exchange API key", () => {
   const url = appDatabaseUrl(everything, "{{ .Data.data.APP_DB_PASSWORD | urlquery }}");
   for (const { Templates } of [...live.TaskGroups, ...backfill.TaskGroups].flatMap(({ Tasks }) => Tasks)) {
-    const texts = (Templates ?? []).map(({ EmbeddedTmpl }) => EmbeddedTmpl).join("\n");
+    // The preload's source names the key's variables, and renders nothing.
+    const rendered = (Templates ?? []).filter(({ DestPath }) => DestPath !== "local/app-preload.mjs");
+    const texts = rendered.map(({ EmbeddedTmpl }) => EmbeddedTmpl).join("\n");
     expect(texts).toContain(`TIMESCALE_URL=${url}`);
     expect(texts).not.toMatch(/_(API|SECRET)_KEY/);
   }
+});
+
+test("the Binance job has the preload and the kernel settings that detect a dead stream", () => {
+  expect(live.TaskGroups[0].Tasks[0]).toMatchObject({
+    Env: { BUN_OPTIONS: expect.stringContaining("app-preload.mjs") },
+    Config: { sysctl: [{ "net.ipv4.tcp_keepalive_time": "5" }] },
+  });
 });

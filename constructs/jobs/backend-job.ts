@@ -17,7 +17,7 @@ import { buildTaskVaultSettings } from "./secret-syntax";
 /** The task fields that differ between backend jobs. Every task runs Bun, and `args` and `env` are not interpolated. */
 export type BackendJobTask = Pick<
   TaskSpec,
-  "name" | "args" | "env" | "resources" | "ports" | "templates" | "readsConsul"
+  "name" | "args" | "env" | "resources" | "ports" | "templates" | "readsConsul" | "sysctl"
 >;
 
 export interface BackendJobProps {

@@ -9,6 +9,7 @@ import { Duration, port, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { Probe, type JobSpec } from "../nomad/spec";
 import { backendJob, type BackendJobTask } from "./backend-job";
+import { withBunPreload } from "./backend-task";
 import {
   CHECK_INTERVAL,
   CHECK_TIMEOUT,
@@ -53,13 +54,14 @@ export function binanceJob(env: Environment, lock: ImageLock): JobSpec {
       shutdownDelay: Duration.seconds(1),
     },
     tasks: [
-      {
+      // The app's preload gives the streams TCP keepalive.
+      withBunPreload({
         ...binanceTask(env, { BINANCE_WS_ENABLED: "true" }),
         name: "binance",
         args: ["--preload", "/local/health.mjs", "run", "src/jobs/binance_worker.ts"],
         ports: ["health"],
         templates: [{ data: HEALTH_SERVER_SCRIPT, destination: "local/health.mjs" }],
-      },
+      }),
     ],
   });
 }

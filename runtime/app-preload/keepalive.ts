@@ -1,7 +1,7 @@
 /**
  * Shortens TCP keepalive on the app's connections to the gateway, Convex and Postgres. Bun's fetch and the Postgres
  * client override the kernel's idle time with 60 s. Fetch exposes neither a setting nor its socket, so this calls libc.
- * Bun's WebSocket has no keepalive at all, so this also turns it on in the worker.
+ * Bun's WebSocket has no keepalive at all, so this can also turn it on.
  */
 import { readdirSync } from "node:fs";
 import { createRequire } from "node:module";
@@ -28,7 +28,7 @@ const SWEEP_INTERVAL_MS = (KEEPALIVE.idleSeconds * 1_000) / 2;
 
 /**
  * Periodically shortens the TCP keepalive timers of this process's sockets.
- * @param turnsOn whether to also turn keepalive on for each. The worker only listens to the exchange's stream, so it
+ * @param turnsOn whether to also turn keepalive on for each. A process that only listens to an exchange's stream
  * would never notice that an exit node or a router has dropped that connection, and never reconnect
  */
 export function startTcpKeepaliveTuning(turnsOn: boolean): void {

@@ -41,7 +41,8 @@ function install(folder: string): void {
     isApi || isWorker ? wrapFetchWithCircuitBreaker(send, gate, isCorrecting) : send,
     fetch,
   );
-  startTcpKeepaliveTuning(isWorker);
+  // The API has no stream, and its connections carry orders.
+  startTcpKeepaliveTuning(!isApi);
   // Install the guard first, so that it also covers the routes that are added to the API below.
   guardBunServers(Bun);
   if (!isApi && !isWorker) return;
