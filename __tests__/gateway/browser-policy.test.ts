@@ -75,8 +75,8 @@ test("every task that publishes a port has a guard, unless the port has nothing 
     .flatMap(({ group }) => group.tasks)
     .filter(({ ports = [], env = {} }) => ports.length > 0 && !env[BROWSER_POLICY_ENV_VARIABLE])
     .filter(({ templates = [] }) => !templates.some(({ data }) => data.includes("acl own_host")));
-  // Binance's port answers only "ok", MinIO needs a signature, and Postgres does not speak HTTP.
-  expect(unguarded.map(({ name }) => name).sort()).toEqual(["binance", "minio", "postgres"]);
+  // MinIO needs a signature, and Postgres does not speak HTTP.
+  expect(unguarded.map(({ name }) => name).sort()).toEqual(["minio", "postgres"]);
 });
 
 test("a change of gateway.allowedOrigins restarts neither the worker nor the data plane", () => {

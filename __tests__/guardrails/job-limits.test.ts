@@ -43,9 +43,8 @@ test.each<Refusal>([
   ["a group without a task", "api", { [`${GROUP}.Tasks`]: [] }, /valid-fields.*has no task/],
   ["a worker with two groups", "worker", { "TaskGroups.1": WORKER_GROUP }, /single-worker.*has 2 groups/],
   ["a worker that scales to 0", "worker", { [`${GROUP}.Scaling.Min`]: 0 }, /single-worker.*scaling/],
-  ["a check as long as its interval", "api", { [`${CHECK}.Timeout`]: 9, [`${CHECK}.Interval`]: 9 }, /pile up/],
-  ["a check with a timeout of 0", "api", { [`${CHECK}.Timeout`]: 0 }, /pile up/],
-  ["a check without an interval", "api", { [`${CHECK}.Interval`]: undefined }, /pile up/],
+  ["a check with a timeout of 0", "api", { [`${CHECK}.Timeout`]: 0 }, /lacks its interval or timeout/],
+  ["a check without an interval", "api", { [`${CHECK}.Interval`]: undefined }, /lacks its interval or timeout/],
   ...RESTART_FIELDS.map((field): Refusal => [
     `a restart policy without ${field}`,
     "api",

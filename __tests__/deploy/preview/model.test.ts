@@ -98,7 +98,7 @@ describe("the jobs in the preview model", () => {
       count: 2,
       kept: false,
       health: ["GET /health"],
-      checkedEvery: "5s",
+      checkedEvery: "1s",
     });
     expect(job(JOBS.gateway)).toMatchObject({
       kind: "system",
