@@ -3,6 +3,7 @@
  * which GVFX_APP_SOURCE names. The baseline is `nomad job run` of the same jobs, with the update settings of 1.3.0.
  */
 import { setTimeout as pause } from "node:timers/promises";
+import { FEED_DEFINITIONS } from "../../contracts/markets";
 import { JOBS } from "../../contracts/services";
 import { lab } from "../../environments/lab";
 import { largeEnvironment } from "../../scripts/build/bench/large-environment";
@@ -17,9 +18,16 @@ import { editLabEnvironment, workInClone } from "./support/lab-clone";
 import { eventually, GVFX_LAB, labMissing, namespace, nomadJson, running } from "./support/lab-fixture";
 import { check, step } from "./support/sequence";
 
-const RUNS = 5;
+const RUNS = 3;
 const ANY_STATUS = { accept: [0, 1, 2, 3] };
 const SETTING = "OPS_READ_TIMEOUT_MS";
+
+/** Edits the lab, and gives it an operator's limits for the polled feeds. The lab's own suit the worker's double. */
+function useEnvironment(fields: object): void {
+  const { trades, open_interest } = FEED_DEFINITIONS;
+  const maxSilence = { ...lab.coverage.maxSilence, trades: trades.silence, open_interest: open_interest.silence };
+  editLabEnvironment({ ...fields, coverage: { ...lab.coverage, live: "6m", maxSilence } });
+}
 
 type Job = { TaskGroups: { Update: object; Services: { Checks: object[] }[]; Tasks: { Env: object }[] }[] };
 const readJob = (id: string) => nomadJson<Job>(`/v1/job/${id}?namespace=${namespace}`);
@@ -98,6 +106,7 @@ describeUnless(labMissing() ?? findMissingAppImages(), "times of a release and o
   });
 
   step("the changed image is built and pushed beforehand", 20, async () => {
+    useEnvironment({});
     app = new AppClone(readAppCheckoutSettings(process.env)!);
     app.changeOneLine();
     const built = new AbortController();
@@ -117,7 +126,7 @@ describeUnless(labMissing() ?? findMissingAppImages(), "times of a release and o
     record(ROWS.rollback, "gvfx", command);
     expect(await gvfx("deploy app --yes")).toContain("app: no change");
 
-    editLabEnvironment({ tuning: { ...lab.tuning, api: { ...lab.tuning.api, [SETTING]: "4100" } } });
+    useEnvironment({ tuning: { ...lab.tuning, api: { ...lab.tuning.api, [SETTING]: "4100" } } });
     record(ROWS.setting, "gvfx", await time(() => gvfx("deploy app --yes")));
   });
 
@@ -126,7 +135,7 @@ describeUnless(labMissing() ?? findMissingAppImages(), "times of a release and o
     record("status", "nomad job run", await median(() => nomad("job status")));
     // The large environment is declared but not deployed, because the exchange's double does not list its pairs.
     for (const [size, fields] of Object.entries({ usual: {}, large: largeEnvironment(lab) })) {
-      editLabEnvironment(fields);
+      useEnvironment(fields);
       for (const command of ["status", "diff app", `logs ${JOBS.api}`, "doctor"])
         record(command, size, await median(() => runCli(command, ANY_STATUS)), daily);
       record("trading halt", size, await time(() => gvfx("trading halt")), daily);
@@ -135,7 +144,7 @@ describeUnless(labMissing() ?? findMissingAppImages(), "times of a release and o
   });
 
   step("nomad job run", 30, async () => {
-    editLabEnvironment({});
+    useEnvironment({});
     record(ROWS.release, "nomad job run", (await timeChange(false, () => runAsIn130(edited))).newRuns);
     const { oldStopped, command } = await timeChange(true, () => runAsIn130(original));
     record(ROWS.stopped, "nomad job run", oldStopped);

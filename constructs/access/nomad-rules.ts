@@ -33,6 +33,7 @@ export type NamespaceCapability =
   | "fail-deployment"
   | "pause-deployment"
   | "promote-deployment"
+  | "set-alloc-health-deployment"
   | "read-logs"
   | "read-fs"
   | "alloc-exec"
@@ -125,6 +126,7 @@ export function operatorRules(
           "fail-deployment",
           "pause-deployment",
           "promote-deployment",
+          "set-alloc-health-deployment",
           "read-logs",
           "read-fs",
           "alloc-exec",
