@@ -29,8 +29,14 @@ describeUnless(missingProgram("nomad"), "marking allocations healthy", () => {
   afterAll(() => agent.stop());
 
   test("ends a deployment, and promotes its canaries, before their healthy time", async () => {
-    await agent.call("POST", "acl/policy/operator", { Name: "operator", Rules: nomadPolicyText(operatorRules("gvfx")) });
-    const token = await agent.call<{ SecretID: string }>("POST", "acl/token", { Type: "client", Policies: ["operator"] });
+    await agent.call("POST", "acl/policy/operator", {
+      Name: "operator",
+      Rules: nomadPolicyText(operatorRules("gvfx")),
+    });
+    const token = await agent.call<{ SecretID: string }>("POST", "acl/token", {
+      Type: "client",
+      Policies: ["operator"],
+    });
     const nomad = new NomadApi({ addresses: [agent.address], namespace: "gvfx", token: token.SecretID });
     for (const version of [0, 1]) {
       await nomad.registerJob(job(String(version)));
