@@ -253,7 +253,7 @@ describe("the periodic scan that sets TCP keepalive options on the app's sockets
     replace(modules, "createRequire", () => () => ({ dlopen: () => ({ symbols }) }));
     const listings = [undefined, ["4", "5", "6"], ["5"]];
     replaceProc("readdirSync", () => listings.shift() ?? fs.openSync(join(folder, "missing"), "r"));
-    startTcpKeepaliveTuning();
+    startTcpKeepaliveTuning(false);
     clock.tick(7_500);
     expect([Object.fromEntries(options), set.mock.calls.length, listings]).toEqual([
       { "5 6 4": 5, "5 6 5": 2, "5 6 6": 9 },
@@ -263,7 +263,7 @@ describe("the periodic scan that sets TCP keepalive options on the app's sockets
   });
 
   test("logs one warning and stops if libc cannot be loaded", () => {
-    startTcpKeepaliveTuning();
+    startTcpKeepaliveTuning(false);
     clock.tick(10_000);
     expect([logged, clock.countTimers()]).toEqual([[expect.stringContaining("without libc")], 0]);
   });
