@@ -94,6 +94,20 @@ describe("release", () => {
     expect(pinnedAt).toEqual(["after pin", "before read", "after read", "before write", "after write"]);
   });
 
+  test("reviews the functions while it checks the platform, and reports the platform's fault if both fail", async () => {
+    let failCheck: (error: Error) => void;
+    const checkPlatform = () => new Promise<void>((_, reject) => (failCheck = reject));
+    const reviewFunctions = async (): Promise<string[]> => {
+      setImmediate(() => failCheck(new Error("a restore is unfinished")));
+      throw new Error("Convex does not answer");
+    };
+    const createOperations = () => ({ ...platform.operations(), checkPlatform, reviewFunctions });
+    const { status, errorOutput } = await gvfx([second, "--source", app.folder, "--yes"], { createOperations });
+    expect([status, platform.builds]).toEqual([2, 0]);
+    expect(errorOutput).toContain("a restore is unfinished");
+    expect(errorOutput).not.toContain("Convex does not answer");
+  });
+
   test("reads the checkout path from GVFX_APP_SOURCE, and adds no history entry when the deployed commit is released again", async () => {
     await release(third);
     const before = platform.state();

@@ -90,8 +90,9 @@ export class ReleaseProcedure {
     const before = await this.step("Check the platform and the commit", async () => {
       const serving = await this.loadHistory();
       this.warn(await operations.reviewCommit(wanted, serving.commit));
-      await operations.checkPlatform();
-      await this.reviewFunctions(commit, serving);
+      // Let both end, and report the platform's fault first, because it may be why the review failed.
+      const results = await Promise.allSettled([operations.checkPlatform(), this.reviewFunctions(commit, serving)]);
+      for (const result of results) if (result.status === "rejected") throw result.reason;
       return serving.images;
     });
     // Take the Consul lock after the build and the pull, which can take hours and must not block an urgent rollback.
