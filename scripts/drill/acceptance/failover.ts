@@ -159,7 +159,9 @@ function judgeIngestionGap(gap: IngestionGap | undefined, limitMs: number): Chec
   return gap.platformMs < limitMs
     ? passedOutcome(detail)
     : failedOutcome(
-        `ingestion paused for ${detail}; the limit is the lease's lock-delay, ${limitMs} ms`,
-        'read the lease\'s phases: gvfx logs gvfx-worker --since 15m. A long "standby" means that the previous worker did not release the lease; a late first line, that Nomad or Docker was slow to start the container',
+        `ingestion paused at ${new Date(gap.platformFrom).toISOString()} for ${detail}; the limit is the lease's lock-delay, ${limitMs} ms`,
+        "read the lease's phases at that time: gvfx logs gvfx-worker --since 15m. " +
+          'A long "standby" means that the previous worker did not release the lease; a late first line, that Nomad or Docker was slow to start the container. ' +
+          'If the worker was "active" throughout, it lacked CPU or waited for its database: raise resources.worker.cpuMhz or dataPlane.postgres.appPool',
       );
 }

@@ -8,6 +8,8 @@ export interface IngestionGap {
   readonly totalMs: number;
   /** The longest gap without the time from the start of the app's process to its first row. */
   readonly platformMs: number;
+  /** When that gap began, in epoch milliseconds. */
+  readonly platformFrom: number;
 }
 
 /**
@@ -32,10 +34,11 @@ export async function longestIngestionGap(
   const times = [start, ...written.filter((time) => time > since), now].sort((a, b) => a - b);
   // Infinite while the app has written no row, so that a start that never ends counts in full.
   const firstRow = written.reduce((first, time) => (time > appStartedAt ? Math.min(first, time) : first), Infinity);
-  const findLongest = (end: (time: number) => number): number =>
-    Math.round(times.slice(1).reduce((longest, time, index) => Math.max(longest, end(time) - times[index]), 0));
-  return {
-    totalMs: findLongest((time) => time),
-    platformMs: findLongest((time) => (time === firstRow ? appStartedAt : time)),
-  };
+  const findLongest = (end: (time: number) => number): { readonly from: number; readonly ms: number } =>
+    times
+      .slice(1)
+      .map((time, index) => ({ from: times[index], ms: Math.round(end(time) - times[index]) }))
+      .reduce((longest, gap) => (gap.ms > longest.ms ? gap : longest), { from: start, ms: 0 });
+  const platform = findLongest((time) => (time === firstRow ? appStartedAt : time));
+  return { totalMs: findLongest((time) => time).ms, platformMs: platform.ms, platformFrom: platform.from };
 }

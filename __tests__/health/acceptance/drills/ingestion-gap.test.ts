@@ -34,10 +34,19 @@ test.each<[string, (second: number) => boolean, number]>([
 );
 
 test.each<[string, (second: number) => boolean, number, number[]]>([
-  ["ends when the app starts", (second) => second <= 5 || second >= 15, 8_000, [10_000, 3_000]],
-  ["includes a later stall", (second) => second <= 2 || second === 6 || second >= 15, 4_000, [9_000, 9_000]],
-  ["includes a start that wrote no row", (second) => second <= 5, 8_000, [15_000, 15_000]],
-  ["is the whole gap if the node's clock is ahead", (second) => second <= 5 || second >= 15, 17_500, [10_000, 10_000]],
-])("the platform's share of a gap %s", async (_title, runs, appStartedAt, [totalMs, platformMs]) => {
-  expect(await longestIngestionGap(slowStore(runs), ["BTC-USDT"], 0, appStartedAt)).toEqual({ totalMs, platformMs });
+  ["ends when the app starts", (second) => second <= 5 || second >= 15, 8_000, [10_000, 3_000, 5_000]],
+  ["includes a later stall", (second) => second <= 2 || second === 6 || second >= 15, 4_000, [9_000, 9_000, 6_000]],
+  ["includes a start that wrote no row", (second) => second <= 5, 8_000, [15_000, 15_000, 5_000]],
+  [
+    "is the whole gap if the node's clock is ahead",
+    (second) => second <= 5 || second >= 15,
+    17_500,
+    [10_000, 10_000, 5_000],
+  ],
+])("the platform's share of a gap %s", async (_title, runs, appStartedAt, [totalMs, platformMs, platformFrom]) => {
+  expect(await longestIngestionGap(slowStore(runs), ["BTC-USDT"], 0, appStartedAt)).toEqual({
+    totalMs,
+    platformMs,
+    platformFrom,
+  });
 });
