@@ -3,6 +3,7 @@
  * Vault, an exit node, and a laptop as the legacy host. `gvfx lab up` creates only these machines. The operator's
  * environment file comes from `gvfx init`.
  */
+import { production } from "./example";
 import { labWithEgress as lab } from "./lab";
 import type { EnvironmentInput } from "./schema";
 
@@ -31,6 +32,8 @@ export const labExistingMachines: EnvironmentInput = {
   lease: { ...lab.lease, fallback: { enabled: true } },
   dataPlane: {
     ...lab.dataPlane,
+    // The real worker needs the operator's pool: with a smaller one, its streamed rows wait behind its other work.
+    postgres: { ...lab.dataPlane.postgres, appPool: production.dataPlane.postgres.appPool },
     backup: { ...lab.dataPlane.backup, clusterSnapshots: { consul: { permitted: true } } },
   },
   lab: {
