@@ -116,8 +116,8 @@ function computeRunOutcome(
     node,
     dataNode,
     base: latestIsoTimestamp(snapshots.map(({ started }) => started)),
-    stream,
-    recoverableFrom: stream && findContinuousRecoveryWindowStart(snapshots, stream),
+    // A run on the data node cannot see the backup node's stream, which continues when that node returns.
+    ...(!fallback && { stream, recoverableFrom: stream && findContinuousRecoveryWindowStart(snapshots, stream) }),
     warning,
     copied,
     backlogBytes,

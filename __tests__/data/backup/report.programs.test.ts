@@ -99,6 +99,22 @@ describe("the backup report, with WAL streaming", () => {
     expect(services.heartbeats).toHaveLength(2);
   });
 
+  test("a run on the data node keeps the recoverable range of the backup node, whose stream may continue", async () => {
+    writeStoredRun(at(8));
+    folder.write("steps/stream", "s1\n");
+    folder.write("steps/local", table);
+    await report();
+    nextRun();
+    writeStoredRun(at(9));
+    folder.write("steps/node", "server-1\n");
+    await report();
+    expect(status()).toMatchObject({ node: "server-1", recoveryPoint: at(9), stream: "s1", recoverableFrom: at(4) });
+    nextRun();
+    writeStoredRun(at(9));
+    await report();
+    expect([status()!.node, status()!.stream, status()!.recoverableFrom]).toEqual(["server-2", undefined, undefined]);
+  });
+
   test("a run whose base backup failed still reports the recovery point of the WAL that it stored and copied, and sends no heartbeat", async () => {
     for (const name of ["local", "copied"]) folder.write(`steps/${name}`, table);
     folder.write("steps/repository", REPOSITORY);

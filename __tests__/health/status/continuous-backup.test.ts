@@ -40,6 +40,12 @@ test("a healthy continuous backup reports its recoverable time range, and its la
   });
 });
 
+test("after a backup on the data node, the stream's range is reported only once the backup node is back", () => {
+  const runs = { ...RUNS, node: environment.dataPlane.node };
+  expect(assess({ ...STREAM, reportedAt: ago(600), until: ago(602) }, { runs }).range).toBeUndefined();
+  expect(assess(STREAM, { runs }).range).toEqual({ from: new Date(ago(89_000)), until: new Date(ago(10)) });
+});
+
 test.each<[string, ContinuousBackupStatus, RegExp, number]>([
   [
     "a lag over maxLag",

@@ -115,6 +115,8 @@ export function assessContinuousBackup(
     state: what ? "unhealthy" : stream.base ? "streaming" : "starting",
     ...(stream.base &&
       runs.stream === stream.stream &&
+      // After a backup on the data node, the stream's own node may be gone.
+      (isFresh || runs.node !== env.dataPlane.node) &&
       from <= until && { range: { from: new Date(from), until: new Date(until) } }),
     ...(lags.length > 0 && { lagSeconds: Math.max(0, Math.min(...lags)) / 1_000 }),
     ...(runs.backlogBytes && { offSiteBacklogBytes: Number(runs.backlogBytes) }),
