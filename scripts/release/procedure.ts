@@ -5,6 +5,7 @@
 import { APP_IMAGE_ROLES } from "../../contracts/images";
 import { CommandInterrupted } from "../command/errors";
 import { errorMessage } from "../command/format";
+import { settleAll } from "../command/settle";
 import type { CheckResult } from "../health/acceptance/result";
 import type { StepReporter } from "../procedure/reporter";
 import { runProcedure } from "../procedure/runner";
@@ -90,9 +91,8 @@ export class ReleaseProcedure {
     const before = await this.step("Check the platform and the commit", async () => {
       const serving = await this.loadHistory();
       this.warn(await operations.reviewCommit(wanted, serving.commit));
-      // Let both end, and report the platform's fault first, because it may be why the review failed.
-      const results = await Promise.allSettled([operations.checkPlatform(), this.reviewFunctions(commit, serving)]);
-      for (const result of results) if (result.status === "rejected") throw result.reason;
+      // The platform's fault is reported first, because it may be why the review failed.
+      await settleAll([operations.checkPlatform(), this.reviewFunctions(commit, serving)]);
       return serving.images;
     });
     // Take the Consul lock after the build and the pull, which can take hours and must not block an urgent rollback.
