@@ -71,6 +71,7 @@ interface Fixture {
   readonly absent?: readonly string[];
   /** The reply to the prompt. @default no terminal */
   readonly answer?: string;
+  readonly planning?: (stack: string) => Promise<void>;
   readonly applying?: (stack: string, say: (line: string) => void) => Promise<void>;
   /** Secrets that are missing from Vault. @default none */
   readonly lacked?: readonly string[];
@@ -86,6 +87,7 @@ async function deploy(
     plans = {},
     absent = [],
     answer,
+    planning = async () => undefined,
     applying = async () => undefined,
     lacked = [],
     dataNode = [],
@@ -97,6 +99,7 @@ async function deploy(
     folder: (stack: string) => join("cdktf.out", "stacks", stack),
     deployed: async (stack: string) => (absent.includes(stack) ? [] : ["nomad_namespace.x"]),
     plan: async (stack: string, file: string) => {
+      await planning(stack);
       mkdirSync(join(file, ".."), { recursive: true });
       writeFileSync(file, stack);
       if (plans[stack] instanceof Error) throw plans[stack];
@@ -276,6 +279,19 @@ describe("the check of the stacks that a deployed stack depends on", () => {
       expect(await deploys(scene, ["app", "--yes"], fixture)).toEqual(["apply app.tfplan"].slice(0, applied));
     },
   );
+
+  test.each([
+    ["has changes", NAMESPACE],
+    ["is empty", undefined],
+    ["fails", unseen],
+  ])("overlaps the stack's own plan, and its later refusal still holds if that plan %s", async (_, app) => {
+    let release!: () => void;
+    const appPlanned = new Promise<void>((resolve) => (release = resolve));
+    const planning = async (stack: string) => (stack === "app" ? void setTimeout(release, 50) : appPlanned);
+    const result = await deploy(["app", "--yes"], { plans: { foundation: IDENTITY, app }, planning });
+    expect(result).toMatchObject({ did: [], status: 1, written: "" });
+    expect(result.errorOutput).toContain("foundation has changes that must be deployed first");
+  });
 
   test("is skipped with --alone, or when the same command also deploys those stacks", async () => {
     const plans = { foundation: IDENTITY, app: NAMESPACE };

@@ -3,6 +3,8 @@ import { isOwnStack } from "../../contracts/stacks";
 import type { Environment } from "../../environments/schema";
 import { describeFailedPlan } from "./diff/failed-plan";
 import { readPlan, type PlannedChange } from "./diff/plan";
+import { joinWithAnd } from "./preview/descriptions";
+import { gvfxInvocation } from "../command/invocation";
 import { planFilePath, withTemporaryPlanFolder } from "../systems/terraform/plan-files";
 import { isOnlyCertificateRenewal } from "../systems/terraform/certificate-renewal";
 import type { StackId, Terraform } from "../systems/terraform/terraform";
@@ -28,6 +30,22 @@ export async function checkStackDependencies(
     Promise.all(before.map((stack) => checkPrerequisiteStack(stack, planFilePath(folder, stack), terraform))),
   );
   return { refused: results.flatMap(({ refused }) => refused), notes: results.flatMap(({ notes }) => notes) };
+}
+
+/** Refuses `stack` if a prerequisite stack is not deployed or has changes that must come first. Prints the warnings. */
+export async function requireStackDependencies(
+  env: Environment,
+  stack: StackId,
+  before: readonly StackId[],
+  { terraform, write }: { readonly terraform: Terraform; readonly write: (text: string) => void },
+): Promise<void> {
+  const { refused, notes } = await checkStackDependencies(env, before, terraform);
+  if (refused.length > 0)
+    throw new Error(
+      `${stack} was not deployed: ${joinWithAnd(refused)}.\n` +
+        `Fix: ${gvfxInvocation(env.name)} deploy ${[...before, stack].join(" ")}; or add --alone, if ${stack} does not need those changes`,
+    );
+  for (const note of notes) write(note);
 }
 
 async function checkPrerequisiteStack(

@@ -13,16 +13,16 @@ import { mapAddressesToConstructPaths } from "./diff/planner";
 import { listDestructiveChanges, formatDiffText, type StackPlanOutcome } from "./diff/report";
 import { requireExistingState } from "../../constructs/state/former-states";
 import { gvfxInvocation } from "../command/invocation";
+import { settleAll } from "../command/settle";
 import { isDisposableEnvironment } from "../systems/connect";
 import { RunFailed } from "../systems/run";
-import { joinWithAnd } from "./preview/descriptions";
 import { secretStoreName } from "../systems/secret-store";
 import { terraformBinary } from "../systems/terraform/binary";
 import type { SynthResult } from "../systems/terraform/synth-cache";
 import type { StackId, Terraform } from "../systems/terraform/terraform";
 import type { LockedApplyRunner } from "./claim";
 import { findDataNodeChange, type DataNodeChange } from "./data-node-change";
-import { checkStackDependencies } from "./dependencies";
+import { requireStackDependencies } from "./dependencies";
 import { deployStack, listPlannedJobs } from "./deploy";
 import { describeMinioImageAdvisory } from "./image-advisory";
 import { isFirstDeploy, stepsAfterFirstDeploy } from "./next-steps";
@@ -129,13 +129,6 @@ async function planAndApply(
 ): Promise<boolean> {
   const { terraform, lackedSecrets, consent, underClaim, reviewed, alone, write, signal } = options;
   const gvfx = gvfxInvocation(env.name);
-  const before = made.stacks[stack].dependencies.filter((id) => id !== "lab" && !ids.includes(id));
-  const { refused, notes } = alone ? { refused: [], notes: [] } : await checkStackDependencies(env, before, terraform);
-  if (refused.length > 0)
-    throw new Error(
-      `${stack} was not deployed: ${joinWithAnd(refused)}.\nFix: ${gvfx} deploy ${[...before, stack].join(" ")}; or add --alone, if ${stack} does not need those changes`,
-    );
-  for (const note of notes) write(note);
   if (reviewed !== undefined)
     await assertPlanMatchesStack(
       stack,
@@ -147,7 +140,11 @@ async function planAndApply(
   const paths = mapAddressesToConstructPaths(made.stacks[stack]);
   const formatOutcome = (outcome: StackPlanOutcome): string =>
     formatDiffText({ environment: env.name, stacks: [outcome], guardrails: { held: made.held } });
+  // The earlier stacks are planned at the same time as this one. Their refusal comes first: it may be why its plan fails.
+  const before = made.stacks[stack].dependencies.filter((id) => id !== "lab" && !ids.includes(id));
+  const dependencies = requireStackDependencies(env, stack, alone ? [] : before, { terraform, write });
   const confirm = async (plan: unknown): Promise<boolean> => {
+    await dependencies;
     await options.beforeConfirm?.();
     const outcome: StackPlanOutcome = {
       outcome: "planned",
@@ -177,7 +174,7 @@ async function planAndApply(
   const began = Date.now();
   const seconds = (): string => ((Date.now() - began) / 1_000).toFixed(0);
   try {
-    const outcome = await deployStack(env, stack, {
+    const deploying = deployStack(env, stack, {
       terraform,
       reviewed,
       synthesized: made.stacks[stack].terraform,
@@ -187,6 +184,7 @@ async function planAndApply(
       say: (line) => write(`[${seconds().padStart(4)} s] ${line}`),
       signal,
     });
+    const [, outcome] = await settleAll([dependencies, deploying]);
     write(
       {
         deployed: `${stack}: deployed in ${seconds()} s`,
