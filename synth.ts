@@ -19,13 +19,6 @@ import type { Environment } from "./environments/schema";
 import { CHECKED_FILE, findSynthRequest } from "./environments/synth-request";
 import { declareStacks } from "./stacks/platform";
 
-export {
-  readCaFile,
-  readEnvironmentImageLock as imageLock,
-  readKeyRotationFile as rotationOf,
-} from "./environments/files";
-/** @deprecated Use `readCaFile`. */
-export { readCaFile as authorityOf } from "./environments/files";
 export { declareStacks, STACK_IDS };
 
 type DeclareStacks = (app: App, environment: Environment) => void;

@@ -63,14 +63,3 @@ export const REPLACED_CONVEX_TABLES: Readonly<Record<PostgresStorageFlag, readon
     "trades",
   ],
 };
-
-/** @deprecated Use {@link POSTGRES_STORAGE_FLAGS}. */
-export { POSTGRES_STORAGE_FLAGS as STORE_SWITCHES };
-/** @deprecated Use {@link PostgresStorageFlag}. */
-export type { PostgresStorageFlag as StoreSwitch };
-/** @deprecated Use {@link REPLACED_CONVEX_TABLES}. */
-export { REPLACED_CONVEX_TABLES as TABLES_REPLACED_BY };
-/** @deprecated Use {@link isEnvFlagEnabled}. */
-export { isEnvFlagEnabled as isOn };
-/** @deprecated Use {@link isStoredInPostgres}. */
-export { isStoredInPostgres as inPostgres };

@@ -147,12 +147,3 @@ export interface StreamStatus {
 
 /** File in STREAMS_FOLDER with the Unix time until which the stream is expected to lag because of a Convex import. */
 export const IMPORT_LAG_DEADLINE_FILE = "import-until";
-
-/** @deprecated Use {@link streamRecoveryPointSchema}. */
-export { streamRecoveryPointSchema as streamMarkSchema };
-/** @deprecated Use {@link StreamRecoveryPoint}. */
-export type { StreamRecoveryPoint as StreamMark };
-/** @deprecated Use {@link IMPORT_LAG_DEADLINE_FILE}. */
-export { IMPORT_LAG_DEADLINE_FILE as IMPORT_UNTIL_FILE };
-/** @deprecated Use {@link RESTIC_STREAM_TAG_PREFIXES}. */
-export { RESTIC_STREAM_TAG_PREFIXES as TAG_PREFIXES };

@@ -51,12 +51,6 @@ export const RECOPIED_TAG = "gvfx-recopied";
 /** Folder shared by the tasks of a backup run, and the root of all paths inside a snapshot. */
 export const BACKUP_RUN_DATA_FOLDER = "/alloc/data";
 
-/**
- * Folder in which the tasks of a backup run record their results for each other. It is not included in snapshots.
- * @deprecated Kept only for backward compatibility.
- */
-export const STEPS_FOLDER = `${BACKUP_RUN_DATA_FOLDER}/steps`;
-
 /** Paths inside a base backup's restic snapshot. */
 export const BACKUP_PATHS = {
   /**
@@ -81,14 +75,6 @@ export type ClusterSnapshot = (typeof CLUSTER_SNAPSHOTS)[number];
 /** Returns the path of a MinIO object inside a restic snapshot. */
 export function objectPath(bucket: string, key: string): string {
   return `${BACKUP_PATHS.objects}/${bucket}/${key}`;
-}
-
-/**
- * Returns the path of the Nomad, Consul or Vault snapshot inside a restic snapshot.
- * @deprecated Kept only for backward compatibility.
- */
-export function clusterSnapshotPath(of: ClusterSnapshot): string {
-  return `${BACKUP_PATHS.cluster}/${of}.snap`;
 }
 
 /** Shell command that prints an image's collation version, such as "glibc 2.36". musl has none: it sorts by bytes. */
@@ -260,8 +246,3 @@ export function parseBackupManifest(text: string): BackupManifest {
     `manifest.json is not a backup's manifest; choose another restore point\n${parsed.error.issues.map(({ path, message }) => `  ${path.join(".")}: ${message}`).join("\n")}`,
   );
 }
-
-/** @deprecated Use {@link BASE_BACKUP_TAG_PREFIXES}. */
-export { BASE_BACKUP_TAG_PREFIXES as BASE_TAG_PREFIXES };
-/** @deprecated Use {@link BACKUP_RUN_DATA_FOLDER}. */
-export { BACKUP_RUN_DATA_FOLDER as RUN_FOLDER };

@@ -5,6 +5,3 @@
  * NOMAD_ALLOC_INDEX.
  */
 export const BINANCE_BACKFILLS = ["candles", "agg-trades", "funding-rates", "special-klines", "sentiment"] as const;
-
-/** @deprecated Import BACKEND_JOB_DB_POOL_SIZE from postgres.ts. */
-export { BACKEND_JOB_DB_POOL_SIZE as BINANCE_POOL } from "./postgres";

@@ -115,6 +115,3 @@ export function findDstAffectedHours(expression: string, timeZone: string, from 
   }
   return hours.filter((hour) => shifted.includes(hour));
 }
-
-/** @deprecated Use {@link findDstAffectedHours}. */
-export { findDstAffectedHours as findShiftedHours };

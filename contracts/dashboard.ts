@@ -62,9 +62,3 @@ export interface Dashboard {
   readonly sections: readonly Section[];
   readonly marks: readonly GraphAnnotation[];
 }
-
-/** @deprecated Use {@link Dashboard}. */
-export type Screen = Dashboard;
-
-/** @deprecated Use {@link GraphAnnotation}. */
-export type { GraphAnnotation as Mark };

@@ -23,6 +23,3 @@ export function findRunnerFailure(status: number): RunnerFailure | undefined {
 
 /** Path of the Nomad variable in which the guardian records the failed runs that it has reported. */
 export const REPORTED_FAILED_RUNS_VARIABLE = "gvfx/guardian/runs";
-
-/** @deprecated Use {@link REPORTED_FAILED_RUNS_VARIABLE}. */
-export { REPORTED_FAILED_RUNS_VARIABLE as REPORTED_RUNS_VARIABLE };

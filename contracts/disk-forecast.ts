@@ -149,10 +149,3 @@ function withTotal<Parts extends Record<string, number>>(parts: Parts): Parts & 
 /** Returns the size at which market data levels off under `retention`, as a multiple of its daily growth. */
 export const estimatePeakSizeToDailyGrowthRatio = (retention: Duration = Duration.days(30)): number =>
   PEAK_SIZE_TO_DAILY_GROWTH_RATIO - 30 + retention.seconds / DAY_SECONDS;
-
-/** @deprecated Use {@link PEAK_SIZE_TO_DAILY_GROWTH_RATIO}. */
-export { PEAK_SIZE_TO_DAILY_GROWTH_RATIO as TRIMMED_GROWTH_DAYS };
-/** @deprecated Use {@link estimatePeakSizeToDailyGrowthRatio}. */
-export { estimatePeakSizeToDailyGrowthRatio as trimmedGrowthDays };
-/** @deprecated Use {@link REFERENCE_WRITE_RATES}. */
-export { REFERENCE_WRITE_RATES as REFERENCE_RATES };

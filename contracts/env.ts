@@ -7,9 +7,6 @@ import { ENV_RANGES } from "./env-ranges";
 import { APP_SERVICES, type AppService } from "./services";
 import type { EnvEntry, EnvKind } from "./env-entry";
 
-/** @deprecated Import from env-entry.ts. */
-export type { EnvKind, EnvEntry } from "./env-entry";
-
 type CatalogEntry = (typeof ENV_CATALOG)[number];
 
 /** Name of an environment variable in the app's contract. */
@@ -178,10 +175,3 @@ function productionErrors(env: EnvSpec): string[] {
     );
   return errors;
 }
-
-/** @deprecated Use {@link buildEnvContract}. */
-export { buildEnvContract as contractOf };
-/** @deprecated Use {@link listServiceEnvEntries}. */
-export { listServiceEnvEntries as entriesFor };
-/** @deprecated Use {@link findEnvValueError}. */
-export { findEnvValueError as valueError };

@@ -98,6 +98,3 @@ export const RL_SERVICE_WRITES: readonly WriteRoute[] = [
   { method: "POST", path: "/training/run", long: WAITS_FOR_LEARNING },
   { method: "POST", path: "/monitoring/drift" },
 ];
-
-/** @deprecated Use {@link WriteRoute}. */
-export type { WriteRoute as Write };

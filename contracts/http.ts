@@ -75,10 +75,3 @@ export const LONG_ROUTES: readonly LongRoute[] = (Object.keys(WRITE_ROUTES_BY_SE
         : [],
     ),
 );
-
-/** @deprecated Use {@link WRITE_ROUTES_BY_SERVICE}. */
-export { WRITE_ROUTES_BY_SERVICE as WRITES };
-/** @deprecated Use {@link DEFAULT_GATEWAY_TIMEOUT}. */
-export { DEFAULT_GATEWAY_TIMEOUT as ORDINARY_TIMEOUT };
-/** @deprecated Use {@link LONGEST_REQUEST_DURATION}. */
-export { LONGEST_REQUEST_DURATION as LONGEST_CALL };

@@ -76,11 +76,3 @@ export const LOCAL_JWKS_URL = `https://127.0.0.1:${CLUSTER_PORTS.nomadHttp}/.wel
  * there, because the operator controls the classes and may have other clients.
  */
 export const APP_NODE_META = { key: "gvfx_role", value: "app" } as const;
-
-/** @deprecated Import from the module that defines it. */
-export { PLATFORM_SERVICES, listJobConsulServices as servicesOf } from "./services";
-
-/** @deprecated Use {@link NOMAD_ACL_ROLE_KINDS}. */
-export { NOMAD_ACL_ROLE_KINDS as NOMAD_ROLES };
-/** @deprecated Use {@link formatNomadAclRoleName}. */
-export { formatNomadAclRoleName as nomadRole };

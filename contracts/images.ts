@@ -99,9 +99,8 @@ export function parseImageLock(input: unknown): ImageLock {
  * backend image, which contains Bun, is already on the nodes, and needs no other registry.
  */
 export function selectRuntimeImage({ runtime, backend }: ImageLock): LockedImage {
-  // `runtime` may be undefined: the main.ts of an earlier release constructs its ImageLock without that entry.
-  if (runtime?.digest) return runtime;
-  return backend.digest === null ? (runtime ?? UNPINNED_IMAGES.runtime) : { ...backend, from: "backend" };
+  if (runtime.digest) return runtime;
+  return backend.digest === null ? runtime : { ...backend, from: "backend" };
 }
 
 /** A valid entry may have any role, because the file may outlive a service, and several environments may share it. */
@@ -190,8 +189,3 @@ export function nodePlatform({
 }): string {
   return /arm64|aarch64/.test(versions.nomad.url) ? "linux/arm64" : "linux/amd64";
 }
-
-/** @deprecated Use {@link MINIO_FORK_IMAGE}. */
-export { MINIO_FORK_IMAGE as SILO };
-/** @deprecated Use {@link OBJECT_STORE_EXECUTABLE}. */
-export { OBJECT_STORE_EXECUTABLE as OBJECT_SERVER };

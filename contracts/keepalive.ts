@@ -11,6 +11,3 @@ export const KEEPALIVE = { idleSeconds: 5, intervalSeconds: 2, probes: 9 } as co
  * dead connection ends after 25 s.
  */
 export const NODE_KEEPALIVE_IDLE_MS = 15_000;
-
-/** @deprecated Use {@link DEAD_NODE_DETECTION_TIMEOUT_MS}. */
-export { DEAD_NODE_DETECTION_TIMEOUT_MS as DEAD_NODE_LIMIT_MS };

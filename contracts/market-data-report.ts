@@ -91,8 +91,3 @@ export interface MarketDataReport {
     readonly isIsolated?: boolean;
   }[];
 }
-
-/** @deprecated Use {@link FLUSH_INTERVAL_ENV_VARIABLE}. */
-export { FLUSH_INTERVAL_ENV_VARIABLE as FLUSH_VARIABLE };
-/** @deprecated Use {@link MARKET_CORRECTIONS_ENV_VARIABLE}. */
-export { MARKET_CORRECTIONS_ENV_VARIABLE as CORRECTIONS_VARIABLE };

@@ -153,18 +153,3 @@ export function catalogBuildArguments(catalog: MarketCatalog): Record<string, st
     NEXT_PUBLIC_MARKET_CRYPTO_PAIRS: catalog.crypto.join(","),
   };
 }
-
-/** @deprecated Use {@link toExchangePairName}. */
-export { toExchangePairName as spelled };
-/** @deprecated Use {@link isUnstreamedPair}. */
-export { isUnstreamedPair as mayBeEmpty };
-/** @deprecated Use {@link MARKET_SECTIONS}. */
-export { MARKET_SECTIONS as SECTIONS };
-/** @deprecated Use {@link FEED_DEFINITIONS}. */
-export { FEED_DEFINITIONS as FEED_RECORDS };
-/** @deprecated Use {@link findDuplicatePairErrors}. */
-export { findDuplicatePairErrors as catalogErrors };
-/** @deprecated Use {@link marketCatalogToEnvVars}. */
-export { marketCatalogToEnvVars as catalogEnv };
-/** @deprecated Use {@link TABLE_NAME_BY_FEED}. */
-export { TABLE_NAME_BY_FEED as FEEDS };

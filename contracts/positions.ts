@@ -95,12 +95,3 @@ SELECT jsonb_build_object(
   'positions', (SELECT coalesce(jsonb_agg(held), '[]') FROM held),
   'orders', (SELECT coalesce(jsonb_agg(pending ORDER BY "ageMs" DESC), '[]') FROM pending)
 )::text AS books`;
-
-/** @deprecated Use {@link AppTradingState}. */
-export type { AppTradingState as AppBooks };
-/** @deprecated Use {@link APP_TRADING_STATE_SQL}. */
-export { APP_TRADING_STATE_SQL as APP_BOOKS_SQL };
-/** @deprecated Use {@link ExchangeRejectionReason}. */
-export type { ExchangeRejectionReason as Rejection };
-/** @deprecated Use {@link ORDER_UNSETTLED_AFTER_MS}. */
-export { ORDER_UNSETTLED_AFTER_MS as UNSETTLED_AFTER_MS };

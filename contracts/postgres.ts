@@ -25,8 +25,3 @@ export const BACKEND_JOB_DB_POOL_SIZE = 2;
  * value distinguishes it from an operator's own setting.
  */
 export const IMPORT_MAX_WAL_MIB = 8191;
-
-/** @deprecated Use {@link COLLATION_VERSION_FILE}. */
-export { COLLATION_VERSION_FILE as COLLATION_FILE };
-/** @deprecated Use {@link BACKEND_JOB_DB_POOL_SIZE}. */
-export { BACKEND_JOB_DB_POOL_SIZE as BACKEND_JOB_POOL };

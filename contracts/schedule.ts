@@ -26,6 +26,3 @@ export function findJobCron({ every, cron }: { every?: Duration; cron?: string }
   if (!every) return cron?.replace(/ \S+$/, (weekdays) => weekdays.replace(/\b0(?=\d)/g, ""));
   return every.hours === 7 * DAY.hours ? "0 0 * * 0" : convertIntervalToCron(every);
 }
-
-/** @deprecated Use {@link convertIntervalToCron}. */
-export { convertIntervalToCron as cronEvery };

@@ -368,24 +368,3 @@ export function requireJobSecret(job: JobName, field: string, catalog: readonly 
 export function getSecretVariablePath(path: string): string {
   return `secrets/${path}`;
 }
-
-/** @deprecated Use {@link isOptionalAppSecret}. */
-export { isOptionalAppSecret as mayHaveNoPath };
-/** @deprecated Use {@link PREVIOUS_BACKUP_KEYS_FIELD}. */
-export { PREVIOUS_BACKUP_KEYS_FIELD as BACKUP_KEY_BEFORE };
-/** @deprecated Use {@link MAX_PREVIOUS_BACKUP_KEYS}. */
-export { MAX_PREVIOUS_BACKUP_KEYS as BACKUP_KEYS_KEPT };
-/** @deprecated Use {@link ALERT_SECRET_FIELDS}. */
-export { ALERT_SECRET_FIELDS as ALERT_FIELDS };
-/** @deprecated Use {@link SECRET_LIKE_NAME_PATTERN}. */
-export { SECRET_LIKE_NAME_PATTERN as SECRET_NAME };
-/** @deprecated Use {@link buildSecretCatalog}. */
-export { buildSecretCatalog as secretsOf };
-/** @deprecated Use {@link listRequiredVaultPaths}. */
-export { listRequiredVaultPaths as pathsThatMustExist };
-/** @deprecated Use {@link listJobSecrets}. */
-export { listJobSecrets as secretsFor };
-/** @deprecated Use {@link requireJobSecret}. */
-export { requireJobSecret as secretFor };
-/** @deprecated Use {@link getSecretVariablePath}. */
-export { getSecretVariablePath as secretVariable };

@@ -464,22 +464,3 @@ export const HOST_NETWORK = "tailnet";
 export const EGRESS_NETWORK = "gvfx-exchange";
 /** Tailscale's address range, RFC 6598 shared address space. */
 export const TAILNET_CIDR = "100.64.0.0/10";
-
-/** @deprecated Use {@link METRICS_SCRAPE_TARGETS}. */
-export { METRICS_SCRAPE_TARGETS as MEASURED };
-/** @deprecated Use {@link listDeployedJobNames}. */
-export { listDeployedJobNames as jobsOf };
-/** @deprecated Use {@link listAppDataWriterJobs}. */
-export { listAppDataWriterJobs as listAppWriters };
-/** @deprecated Use {@link listJobConsulServices}. */
-export { listJobConsulServices as servicesOf };
-/** @deprecated Use {@link JOB_NAME_BY_APP_SERVICE}. */
-export { JOB_NAME_BY_APP_SERVICE as APP_SERVICE_JOB };
-/** @deprecated Use {@link WORKER_OWNER_VALUES}. */
-export { WORKER_OWNER_VALUES as WORKER_OWNERS };
-/** @deprecated Use {@link APP_SECTION_ACCESS_STATES}. */
-export { APP_SECTION_ACCESS_STATES as SECTION_STATES };
-/** @deprecated Use {@link CUTOVER_CONSUL_KEYS}. */
-export { CUTOVER_CONSUL_KEYS as CUTOVER_KEYS };
-/** @deprecated Use {@link SINGLETON_DATA_JOBS}. */
-export { SINGLETON_DATA_JOBS as ESSENTIAL_JOBS };

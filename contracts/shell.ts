@@ -58,6 +58,3 @@ function formatValue(value: ShellValue, context: ShellContext): string {
       "so the script was not built. Fix: assign it to a shell variable first",
   );
 }
-
-/** @deprecated Use {@link quoteShellWord}. */
-export { quoteShellWord as quoted };

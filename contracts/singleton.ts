@@ -126,28 +126,3 @@ export function computeMaxWorkerStopDuration({ stopGrace, requestTimeout }: Work
 export function workerKillTimeout(lease: WorkerStopTimeouts): Duration {
   return computeMaxWorkerStopDuration(lease).plus(MIN_TIMING_MARGIN);
 }
-
-/** @deprecated Use {@link MIN_TIMING_MARGIN}. */
-export { MIN_TIMING_MARGIN as LEAST_MARGIN };
-/** @deprecated Use {@link MIN_CONSUL_SESSION_TTL}. */
-export { MIN_CONSUL_SESSION_TTL as LEAST_SESSION_TTL };
-/** @deprecated Use {@link WORKER_START_ALLOWANCE}. */
-export { WORKER_START_ALLOWANCE as WORKER_START };
-/** @deprecated Use {@link WORKER_KILL_ALLOWANCE}. */
-export { WORKER_KILL_ALLOWANCE as KILL_AND_VERIFY };
-/** @deprecated Use {@link MAX_WORKER_DOWNTIME}. */
-export { MAX_WORKER_DOWNTIME as LONGEST_GAP };
-/** @deprecated Use {@link WORKER_FAILOVER_GUARANTEES}. */
-export { WORKER_FAILOVER_GUARANTEES as PROMISES };
-/** @deprecated Use {@link REQUESTS_PER_LEASE_OPERATION}. */
-export { REQUESTS_PER_LEASE_OPERATION as REQUESTS_IN_A_ROW };
-/** @deprecated Use {@link MAX_STALE_CONSUL_LEADER_DURATION}. */
-export { MAX_STALE_CONSUL_LEADER_DURATION as STALE_CONSUL_LEADER };
-/** @deprecated Use {@link NOMAD_ELECTION_ALLOWANCE}. */
-export { NOMAD_ELECTION_ALLOWANCE as NOMAD_ELECTION };
-/** @deprecated Use {@link MAX_OVERDUE_HEARTBEAT_RETRY_DELAY}. */
-export { MAX_OVERDUE_HEARTBEAT_RETRY_DELAY as OVERDUE_HEARTBEAT_RETRY };
-/** @deprecated Use {@link MAX_HEARTBEAT_TTL_MULTIPLE}. */
-export { MAX_HEARTBEAT_TTL_MULTIPLE as HEARTBEAT_TTL_SPREAD };
-/** @deprecated Use {@link computeMaxWorkerStopDuration}. */
-export { computeMaxWorkerStopDuration as longestStop };

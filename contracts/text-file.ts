@@ -18,6 +18,3 @@ export function detectEncoding([first, second]: Uint8Array): "utf-8" | "utf-16le
       ? "utf-16be"
       : "utf-8";
 }
-
-/** @deprecated Use {@link decodeTextBytes}. */
-export { decodeTextBytes as decoded };

@@ -18,11 +18,6 @@ export const TRADING_HALTED_HTTP_STATUS = 423;
  */
 export const TRADING_AGENT_CONFIG_ROUTE = "/agent/config";
 
-/** @deprecated Use {@link TRADING_HALTED_HTTP_STATUS}. */
-export { TRADING_HALTED_HTTP_STATUS as HALTED_STATUS };
-/** @deprecated Use {@link TRADING_AGENT_CONFIG_ROUTE}. */
-export { TRADING_AGENT_CONFIG_ROUTE as AGENT_CONFIG_PATH };
-
 /** Returns the warning that a halt prints about `jobs`, or none. */
 export function describeKeyHolders(jobs: readonly string[]): string[] {
   if (jobs.length === 0) return [];

@@ -40,18 +40,3 @@ export function listReadableVariablePaths(service: AppService): string[] {
 
 /** Services whose settings an environment's `tuning` section can override. */
 export const TUNABLE_SERVICES = APP_SERVICES;
-
-/** @deprecated Use {@link MARKET_CATALOG_VARIABLE_PATH}. */
-export { MARKET_CATALOG_VARIABLE_PATH as MARKET_VARIABLE };
-/** @deprecated Use {@link getTuningVariablePath}. */
-export { getTuningVariablePath as tuningVariable };
-/** @deprecated Use {@link CUTOVER_LEDGER_PATH_PREFIX}. */
-export { CUTOVER_LEDGER_PATH_PREFIX as CUTOVER_VARIABLES };
-/** @deprecated Use {@link GUARDIAN_LEDGER_PATH_PREFIX}. */
-export { GUARDIAN_LEDGER_PATH_PREFIX as GUARDIAN_LEDGER };
-/** @deprecated Use {@link SERVICES_READING_MARKET_CATALOG}. */
-export { SERVICES_READING_MARKET_CATALOG as MARKET_READERS };
-/** @deprecated Use {@link listReadableVariablePaths}. */
-export { listReadableVariablePaths as variablesFor };
-/** @deprecated Use {@link TUNABLE_SERVICES}. */
-export { TUNABLE_SERVICES as TUNED_SERVICES };

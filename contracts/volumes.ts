@@ -57,8 +57,3 @@ export const VOLUME_INIT_PERMIT_FILE = ".gvfx-first-boot";
 export function getVolumeInitConsulKey(namespace: string): string {
   return `${namespace}/first-boot`;
 }
-
-/** @deprecated Use {@link VOLUME_INIT_PERMIT_FILE}. */
-export { VOLUME_INIT_PERMIT_FILE as FIRST_BOOT_PERMIT };
-/** @deprecated Use {@link getVolumeInitConsulKey}. */
-export { getVolumeInitConsulKey as firstBootKey };

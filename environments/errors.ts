@@ -21,6 +21,3 @@ export function formatError(error: unknown): string {
     return error.message;
   return `${error.message}\ngvfx needs read and write access to the current directory, where it keeps stacks, journals and pages.\nFix: ${FIX_BY_ERROR_CODE[code]}`;
 }
-
-/** @deprecated Use `formatError`. The main.ts of release 6530c7e imports this name. */
-export const told: typeof formatError = formatError;

@@ -17,8 +17,6 @@ const ALIASES: Readonly<Record<string, string>> = {
       resolve(SOURCE_ROOT, path),
     ]),
   ),
-  // Lets a copy of production.ts work outside this package.
-  "#former-production": resolve(SOURCE_ROOT, "environments/former-production.ts"),
 };
 
 /** Returns whether a GVFX_ENV value is a file path rather than an environment name. */
@@ -38,7 +36,11 @@ export function readEnvironmentFile(file: string): unknown {
         `GVFX_ENV contains "/" or ".", so it is treated as the path of an environment file.\n` +
         `Fix: set GVFX_ENV to the path of a .ts, .js or .json file, or to an environment name without "/" or "."`,
     );
-  const text = decodeTextBytes(readFileSync(file));
+  return runEnvironmentSource(file, decodeTextBytes(readFileSync(file)));
+}
+
+/** Like {@link readEnvironmentFile}, for the text of a file that need not exist yet. */
+export function runEnvironmentSource(file: string, text: string): unknown {
   const outfile = `${file}.cjs`;
   const { outputFiles } = compileSources({
     stdin: {

@@ -2,7 +2,6 @@
 import * as z from "zod";
 import { findSimilarName } from "../contracts/similar-name";
 import { withPatchedSettings } from "./patched-settings";
-import { addFormerNames, replaceFormerFieldNames } from "./renamed-fields";
 import { environmentSchema, type Environment, type EnvironmentFile } from "./schema";
 import { runCrossChecks } from "./schema/cross-checks";
 import type { ValidationFinding } from "./schema/finding";
@@ -43,16 +42,14 @@ export function parseEnvironment(name: string, file: unknown): Environment {
   // Omit errors in default values: a default is invalid only if it derives from an invalid field, which has its own
   // error.
   const own = issues.filter(
-    ({ path }) =>
-      valueAtFieldPath(replaceFormerFieldNames(file), path) !== undefined ||
-      valueAtFieldPath(input, path) === undefined,
+    ({ path }) => valueAtFieldPath(file, path) !== undefined || valueAtFieldPath(input, path) === undefined,
   );
   const structural = (own.length > 0 ? own : issues).flatMap((issue) => issueToFindings(issue, input));
   const invalidSections = new Set<string>();
   const parsed = result.success ? withPatchedSettings(result.data) : undefined;
   const sections = parsed ?? parseValidSections(input, invalidSections);
   const findings = [...structural, ...runCrossChecks(sections, invalidSections)];
-  if (parsed && findings.length === 0) return recordOmittedVersions(addFormerNames(parsed), file);
+  if (parsed && findings.length === 0) return recordOmittedVersions(parsed, file);
   throw new EnvironmentError(name, findings);
 }
 

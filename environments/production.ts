@@ -87,6 +87,3 @@ const environment: EnvironmentFile = {
 };
 
 export default environment;
-// Re-exports the previous release's example (which uses Vault) as `production`, for environment files that still extend
-// it. New files should extend this file's default export.
-export { production } from "#former-production";

@@ -157,17 +157,7 @@ export const environmentSchema = z.strictObject({
 /** A validated environment, with durations, sizes and ports parsed into Duration, Size and Port. */
 export type Environment = z.output<typeof environmentSchema>;
 /** An environment with every default written out: durations and sizes as text, ports as numbers. */
-export type EnvironmentInput = Omit<CurrentInput, keyof RenamedSections> & RenamedSections;
-type CurrentInput = z.input<typeof environmentSchema>;
-/** The sections in which a field may have its former name instead: see renamed-fields.ts. */
-type RenamedSections = {
-  nomad: OrFormer<CurrentInput["nomad"], "caFile", "authorityFile">;
-  egress?: OrFormer<NonNullable<CurrentInput["egress"]>, "addressServices", "askedAt">;
-  lease: CurrentInput["lease"] & { fallback: FormerCa };
-  dataPlane: CurrentInput["dataPlane"] & { backup: { clusterSnapshots: { vault?: FormerCa } } };
-};
-type OrFormer<T, Key extends keyof T, Former extends string> = Omit<T, Key> & { [K in Key | Former]?: T[Key] };
-type FormerCa = { /** @deprecated Use `ca`. */ authority?: { pem: string } | { file: string } };
+export type EnvironmentInput = z.input<typeof environmentSchema>;
 /** The content of an environment file: an EnvironmentInput in which fields with a default are optional. */
 export type EnvironmentFile = OptionalIn<EnvironmentInput, ReturnType<typeof defaultsFor>>;
 type OptionalIn<T, Defaults> = T extends readonly (infer Item)[]

@@ -3,7 +3,6 @@
  * is never added to an object that the file sets. A map, such as `tuning.worker`, is merged with its default by key.
  */
 import * as z from "zod";
-import { replaceFormerFieldNames } from "./renamed-fields";
 import { environmentSchema, type EnvironmentFile, type EnvironmentInput } from "./schema";
 import { defaultsFor } from "./schema/defaults";
 import { isNonArrayObject, valueAtFieldPath } from "./schema/paths";
@@ -13,7 +12,7 @@ import { isNonArrayObject, valueAtFieldPath } from "./schema/paths";
  */
 export function withDefaults(file: EnvironmentFile): EnvironmentInput {
   return (
-    isNonArrayObject(file) ? mergeDefaults(environmentSchema, replaceFormerFieldNames(file), defaultsFor(file)) : file
+    isNonArrayObject(file) ? mergeDefaults(environmentSchema, file, defaultsFor(file)) : file
   ) as EnvironmentInput;
 }
 

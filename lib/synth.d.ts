@@ -3,9 +3,6 @@ import { App } from "cdktf";
 import { STACK_IDS } from "./contracts/stacks";
 import type { Environment } from "./environments/schema";
 import { declareStacks } from "./stacks/platform";
-export { readCaFile, readEnvironmentImageLock as imageLock, readKeyRotationFile as rotationOf, } from "./environments/files";
-/** @deprecated Use `readCaFile`. */
-export { readCaFile as authorityOf } from "./environments/files";
 export { declareStacks, STACK_IDS };
 type DeclareStacks = (app: App, environment: Environment) => void;
 /** Returns the number of guardrail rules that a successful synth has passed. */

@@ -22,7 +22,7 @@ import { logsAndExecCommands } from "./health/logs-and-exec/command";
 import { statusCommand } from "./health/status/command";
 import { createReleaseCommand } from "./release/command";
 import { reviewCommand } from "./deploy/review/command";
-import { caCertificateCommand, DEPRECATED_CA_COMMAND_NAME, rotateCommand } from "./keys/rotation/command";
+import { caCertificateCommand, rotateCommand } from "./keys/rotation/command";
 import { recoveryKitCommand } from "./keys/kit/command";
 import { secretsCommand } from "./keys/secrets/command";
 import { createTradingCommand } from "./trading/command";
@@ -74,7 +74,6 @@ export function createCoreProgram(environment: EnvironmentLoader, optional: Extr
   };
   for (const [heading, commands] of Object.entries(groups))
     for (const command of commands) program.addCommand(command.helpGroup(heading));
-  program.addCommand(caCertificateCommand(environment).name(DEPRECATED_CA_COMMAND_NAME), { hidden: true });
   program.commandsGroup("Help:").helpCommand(true);
   return addExampleEnvironmentGuard(program);
 }

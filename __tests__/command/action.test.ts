@@ -74,7 +74,7 @@ test("a command exits with 2 on an error, except for those that keep exit code 1
   };
   walk(createProgram(() => environment));
   expect([...new Set(ofOne)].sort()).toEqual(
-    "authority ca deploy diff docs doctor drill hcp images lab preview render review rotate why".split(" "),
+    "ca deploy diff docs doctor drill hcp images lab preview render review rotate why".split(" "),
   );
 });
 

@@ -6,7 +6,7 @@ import {
 } from "../../constructs/consul/consul-rules";
 import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { renderJob } from "../../constructs/nomad/render";
-import { PLATFORM_SERVICES } from "../../contracts/identity";
+import { PLATFORM_SERVICES } from "../../contracts/services";
 import { kvPaths } from "../../contracts/kv";
 import { JOB_KEYS, JOBS, listJobConsulServices } from "../../contracts/services";
 import { all, named, production, staging, synthesize, type Resources } from "../access/support/identities";

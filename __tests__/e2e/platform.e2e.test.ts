@@ -232,7 +232,7 @@ describeUnless(labMissing(), "the lab", () => {
       "-p",
       legacy.port,
       `${legacy.user}@${legacy.host}`,
-      `cd ${environment.legacy.checkout} && ${environment.legacy.commands.status} && cat ${environment.legacy.pidFiles.api}`,
+      `cd ${environment.legacy.checkout} && scripts/daemonize-backend.sh status && cat ${environment.legacy.pidFiles.api}`,
     ]);
     expect(output).toMatch(/API running \(PID (\d+)\)[^]*^\1$/m);
     expect(output).not.toMatch(/Worker running/);

@@ -2,8 +2,8 @@ import { production as example } from "../../environments/example";
 import { ONLINE_LEARNING } from "../../environments/learning";
 import { EnvironmentError, parseEnvironment } from "../../environments/parse";
 import { environmentSchema, type EnvironmentFile } from "../../environments/schema";
-import { replaceFormerFieldNames } from "../../environments/renamed-fields";
 import { withDefaults } from "../../environments/with-defaults";
+import { replaceFormerFields } from "../../scripts/keys/kit/migrate-environment";
 import first from "./releases/10bdb83.json";
 import second from "./releases/6530c7e.json";
 
@@ -50,12 +50,13 @@ test.each([
       rehearseS3Every: "7d",
       rehearsalCpuMhz: 500,
     };
-    const expected = replaceFormerFieldNames({
+    const expected = replaceFormerFields({
       ...file,
       dataPlane: { ...file.dataPlane, backup: { ...added, ...file.dataPlane.backup } },
     });
-    expect(withDefaults(file as EnvironmentFile)).toStrictEqual(expected);
-    expect(parseEnvironment(name, file)).toEqual(environmentSchema.parse(expected));
+    const migrated = replaceFormerFields(file);
+    expect(withDefaults(migrated as EnvironmentFile)).toStrictEqual(expected);
+    expect(parseEnvironment(name, migrated)).toEqual(environmentSchema.parse(expected));
   },
 );
 

@@ -3,7 +3,6 @@ import { mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { production as example } from "../../environments/example";
-import { readEnvironmentFile } from "../../environments/from-file";
 import {
   environmentFilePath,
   loadEnvironment,
@@ -11,10 +10,7 @@ import {
   getGvfxEnvValue,
   requireUnusedEnvironmentName,
 } from "../../environments/load";
-import { replaceFormerFieldNames } from "../../environments/renamed-fields";
 import { problem } from "../command/support/problem";
-import { isUneditedExample } from "./support/unedited-example";
-import formerFiles from "./releases/6530c7e.json";
 import { withRealMachines } from "./support/real-machines";
 
 const root = process.cwd();
@@ -71,39 +67,3 @@ test("init may reuse the name production while production.ts has only the exampl
     Object.assign(production, original);
   }
 });
-
-// An operator's own production.ts is what their files build on.
-const shipped = isUneditedExample();
-
-test.each([
-  ["the package's name", "tv-goldviewfx-platform/environments/production"],
-  ["its path, as staging.ts did", join(root, "environments", "production")],
-])(
-  "a file that imports the package's production.ts by %s still gets the settings that production.ts had in earlier releases",
-  (_, module) => {
-    const file = join(folder, "eu.ts");
-    const source = shipped ? module : join(root, "environments", "former-production");
-    writeFileSync(file, `export { production as default } from ${JSON.stringify(source)};`);
-    const [former] = formerFiles;
-    // The MinIO images changed before that.
-    const images = { ...former.images, minio: example.images.minio, minioClient: example.images.minioClient };
-    const added = {
-      baseEvery: "24h",
-      keepWal: "7d",
-      maxSlotWal: "4GiB",
-      maxLag: "2m",
-      rehearseS3Every: "7d",
-      rehearsalCpuMhz: 500,
-    };
-    const dataPlane = { ...former.dataPlane, backup: { ...added, ...former.dataPlane.backup } };
-    // A file that adds its checksums inherits no version, which a deploy then asks for.
-    const versions = {
-      nomad: { sha256: former.versions.nomad.sha256 },
-      consul: { sha256: former.versions.consul.sha256 },
-      tailscale: example.versions.tailscale,
-    };
-    expect(replaceFormerFieldNames(readEnvironmentFile(file))).toEqual(
-      replaceFormerFieldNames({ ...former, images, dataPlane, versions }),
-    );
-  },
-);

@@ -5,7 +5,7 @@ import { guardianJob } from "../../constructs/jobs/guardian";
 import { guardianSettings, type GuardianSettings } from "../../constructs/jobs/guardian-settings";
 import { bundleFile } from "../../constructs/jobs/runtime-bundle.cjs";
 import { jobRules } from "../../constructs/consul/consul-rules";
-import { escapeTemplates, unescapeTemplates } from "../../constructs/nomad/job";
+import { escapeTemplates, unescapeTemplates } from "../../contracts/escaping";
 import { renderJob, renderJobJson } from "../../constructs/nomad/render";
 import { POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import { kvPaths } from "../../contracts/kv";

@@ -12,10 +12,10 @@ import {
   nomadPolicyText,
 } from "../../constructs/access/nomad-rules";
 import { backupJob } from "../../constructs/jobs/backup";
-import { MONITORED_PERIODIC_JOBS, storageSettings } from "../../constructs/jobs/guardian-storage";
+import { selectMonitoredJobs, storageSettings } from "../../constructs/jobs/guardian-storage";
 import { renderJob } from "../../constructs/nomad/render";
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
-import { JOBS } from "../../contracts/services";
+import { JOB_RECORDS, JOBS } from "../../contracts/services";
 import { GUARDIAN_LEDGER_PATH_PREFIX } from "../../contracts/variables";
 import { NOMAD_SNAPSHOT_MAX_AGE_MS, hashNomadSnapshotState } from "../../runtime/backup/nomad-revision";
 import { FailedBackupRunRetrier } from "../../runtime/backup/outage-retry";
@@ -99,7 +99,7 @@ describeUnless(spawnSync("nomad", ["version"]).status === 0 ? undefined : "nomad
 
   const guardianAlerts: string[] = [];
   const pages = recordPageLines(runtime.now, guardianAlerts);
-  const monitor = new PeriodicRunMonitor(MONITORED_PERIODIC_JOBS, nomad, runtime, pages);
+  const monitor = new PeriodicRunMonitor(selectMonitoredJobs(JOB_RECORDS), nomad, runtime, pages);
   const variables = new BackupStatusCache([BACKUP_STATUS_VARIABLE], nomad, runtime.log);
   const backupSettings = { variable: BACKUP_STATUS_VARIABLE, lateAfterMs: Infinity, copies: false, namespace: "gvfx" };
   const backups = new BackupMonitor(backupSettings, variables, runtime, pages);

@@ -7,7 +7,7 @@ import { desiredWorkspaces } from "../../scripts/deploy/hcp/desired-workspaces";
 import { syncCaFile, writeCaFile } from "../../scripts/keys/rotation/files";
 import { caCertificateCommand } from "../../scripts/keys/rotation/command";
 import type { TerraformDeployOperations } from "../../scripts/systems/terraform/terraform";
-import { readCaFile } from "../../synth";
+import { readCaFile } from "../../environments/files";
 import { parsed } from "../command/support/parsed";
 import { problem } from "../command/support/problem";
 import { expectTranscript } from "../command/support/transcript";

@@ -1,4 +1,4 @@
-/** An operator's copy of each release's main.ts works with today's modules. */
+/** An operator's copy of 1.3.0's main.ts works with today's modules. */
 import { spawnSync } from "node:child_process";
 import { cpSync, existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -4,6 +4,7 @@
  */
 import { STACK_IDS } from "../../contracts/stacks";
 import { parseEnvironment } from "../../environments/parse";
+import { replaceFormerFields } from "../../scripts/keys/kit/migrate-environment";
 import first from "../environments/releases/10bdb83.json";
 import second from "../environments/releases/6530c7e.json";
 import released from "./released-addresses.json";
@@ -15,7 +16,7 @@ test.each([
 ])(
   "the environment file of release %s still synthesizes every Terraform resource address that it did in that release",
   (_release, file, addresses) => {
-    const stacks = synthesizeStacks(parseEnvironment("production", file));
+    const stacks = synthesizeStacks(parseEnvironment("production", replaceFormerFields(file)));
     const present = STACK_IDS.flatMap((id) =>
       Object.entries(stacks[id].resource ?? {}).flatMap(([type, resources]) =>
         Object.keys(resources).map((name) => `${id} ${type}.${name}`),

@@ -5,7 +5,7 @@ import { App, TerraformStack } from "cdktf";
 import { danglingReferences, PlatformStack } from "../../constructs/state/platform-stack";
 import { TerraformData } from "../../constructs/state/terraform-data";
 import { IMAGE_ROLES, UNPINNED_DIGEST } from "../../contracts/images";
-import { unescapeTemplates } from "../../constructs/nomad/job";
+import { unescapeTemplates } from "../../contracts/escaping";
 import type { ApiJob } from "../../constructs/nomad/api";
 import { Duration } from "../../contracts/units";
 import { JOBS } from "../../contracts/services";

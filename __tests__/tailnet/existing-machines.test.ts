@@ -1,7 +1,8 @@
 /** The policy for three machines that are in use already: their own Consul servers, no Vault, a laptop as legacy. */
 import { tailnetMachines } from "../../constructs/tailnet/parties";
 import { renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
-import { mayReach, policyErrors } from "../../constructs/tailnet/policy-errors";
+import { mayReach } from "../../constructs/tailnet/may-reach";
+import { policyErrors } from "../../constructs/tailnet/policy-errors";
 import { requiredScopes, requiredTags } from "../../constructs/tailnet/requirements";
 import type { EnvironmentInput } from "../../environments/schema";
 import { planConnectionAttempts, identifyLocalHost } from "../../scripts/drill/access/attempts";

@@ -1,4 +1,5 @@
-import { mayReach, policyErrors } from "../../constructs/tailnet/policy-errors";
+import { mayReach } from "../../constructs/tailnet/may-reach";
+import { policyErrors } from "../../constructs/tailnet/policy-errors";
 import { appNodeTags, hasTailnet, renderedPolicy, tailnetPolicy } from "../../constructs/tailnet/policy";
 import type { AccessGrant, AccessTest, TailnetPolicy } from "../../constructs/tailnet/policy-types";
 import { parseEnvironment } from "../../environments/parse";

@@ -312,6 +312,3 @@ function variableRules(
 ): { readonly path: Record<string, { readonly capabilities: readonly VariableCapability[] }> } {
   return { path: Object.fromEntries(variablePaths.map((path) => [path, { capabilities }])) };
 }
-
-/** @deprecated Use {@link CutoverOperatorPermissions}. */
-export type { CutoverOperatorPermissions as MigrationRights };

@@ -76,6 +76,3 @@ export class AclBootstrap extends Construct {
  * which other processes cannot see, and discards response bodies, because Terraform prints the output of a failed run.
  */
 export const ACL_BOOTSTRAP_SCRIPT = loadShellScript("constructs/cluster/acl-bootstrap.sh");
-
-/** @deprecated Use {@link ACL_BOOTSTRAP_SCRIPT}. */
-export { ACL_BOOTSTRAP_SCRIPT as BOOTSTRAP };

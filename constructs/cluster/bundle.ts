@@ -126,6 +126,3 @@ export function assertNoTerraformTemplate(what: string, text: string): void {
       `${what} has "${text.slice(template.index, template.index + 20)}", which Terraform would interpret as a template expression; in shell scripts, write $name without braces`,
     );
 }
-
-/** @deprecated Use {@link assertNoTerraformTemplate}. */
-export { assertNoTerraformTemplate as assertPlain };

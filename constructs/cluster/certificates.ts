@@ -91,8 +91,3 @@ export function issueCertificate(
 function toWholeHours(duration: Duration): number {
   return Math.ceil(duration.hours);
 }
-
-/** @deprecated Use {@link Ca}. */
-export type Authority = Ca;
-/** @deprecated Use {@link CaProps}. */
-export type AuthorityProps = CaProps;

@@ -100,6 +100,3 @@ function firstBootScript({ hostname, sshPort, versions, controlServer }: CloudIn
     INSTALL_NOMAD: shellCode(program("nomad")),
   });
 }
-
-/** @deprecated Use {@link CloudInitOptions}. */
-export type { CloudInitOptions as FirstBoot };

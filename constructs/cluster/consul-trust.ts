@@ -63,6 +63,3 @@ const formatSshEndpoint = ({ name, ssh }: AppClusterNode | WitnessClusterNode): 
  * exists only in a pipe and a shell variable.
  */
 export const COPY_CONSUL_TRUST_SCRIPT = loadShellScript("constructs/cluster/consul-trust.sh");
-
-/** @deprecated Use {@link COPY_CONSUL_TRUST_SCRIPT}. */
-export { COPY_CONSUL_TRUST_SCRIPT as COPY };

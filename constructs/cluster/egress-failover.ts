@@ -10,6 +10,3 @@ import { loadShellScript } from "../shell-script";
  * candidate is pinged before it is selected.
  */
 export const EGRESS_FAILOVER_FUNCTIONS = loadShellScript("constructs/cluster/egress-failover.sh");
-
-/** @deprecated Use {@link EGRESS_FAILOVER_FUNCTIONS}. */
-export { EGRESS_FAILOVER_FUNCTIONS as EGRESS_FAILOVER };

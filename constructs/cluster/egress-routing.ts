@@ -24,6 +24,3 @@ export function encodeDnsSuffix(domain: string): string {
   const labels = domain.split(".").map((label) => `|${label.length.toString(16).padStart(2, "0")}|${label}`);
   return `${labels.join("")}|00|`;
 }
-
-/** @deprecated Use {@link EGRESS_ROUTING_FUNCTIONS}. */
-export { EGRESS_ROUTING_FUNCTIONS as EGRESS_ROUTING };

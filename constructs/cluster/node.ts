@@ -102,6 +102,3 @@ export function rolloutOrder(nodes: readonly ClusterNode[]): readonly ClusterNod
   const rank = (node: ClusterNode): number => (node.role === "witness" ? 0 : node.holdsData ? 2 : 1);
   return [...nodes].sort((a, b) => rank(a) - rank(b));
 }
-
-/** @deprecated Use {@link ProvisionedWitness}. */
-export type { ProvisionedWitness as MadeWitness };

@@ -284,8 +284,3 @@ function vaultBlock(vault: NonNullable<Environment["vault"]>, node: ClusterNode)
     ...(node.role === "app" && vault.caFile !== undefined ? { ca_file: vault.caFile } : {}),
   };
 }
-
-/** @deprecated Use {@link AgentConfigBlock}. */
-export type { AgentConfigBlock as Block };
-/** @deprecated Use {@link IMAGE_GC_DELAY}. */
-export { IMAGE_GC_DELAY as IMAGE_DELAY };

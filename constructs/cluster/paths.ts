@@ -60,14 +60,3 @@ export function consulPaths({ consul: { configDir } }: Pick<Environment, "consul
     unit: `${SYSTEMD_UNIT_DIR}/consul.service`,
   };
 }
-
-/** @deprecated Use {@link NODE_BIN_DIR}. */
-export { NODE_BIN_DIR as PROGRAMS };
-/** @deprecated Use {@link SYSTEMD_UNIT_DIR}. */
-export { SYSTEMD_UNIT_DIR as UNITS };
-/** @deprecated Use {@link BUNDLE_UPLOAD_DIR}. */
-export { BUNDLE_UPLOAD_DIR as STAGING };
-/** @deprecated Use {@link ROLLOUT_STATE_DIR}. */
-export { ROLLOUT_STATE_DIR as ROLLOUT_STATE };
-/** @deprecated Use {@link ADOPTION_STATE_DIR}. */
-export { ADOPTION_STATE_DIR as ADOPTION_STATE };

@@ -3,7 +3,8 @@
  * known. Only the Nomad and legacy workers may write the worker's lock key; a test checks every policy for this.
  */
 import { DECLARED_SERVICE_PREFIX } from "../../contracts/declared-services";
-import { NOMAD_CLIENT_SERVICE, NOMAD_SERVER_SERVICE, PLATFORM_SERVICES } from "../../contracts/identity";
+import { NOMAD_CLIENT_SERVICE, NOMAD_SERVER_SERVICE } from "../../contracts/identity";
+import { PLATFORM_SERVICES } from "../../contracts/services";
 import { kvPaths } from "../../contracts/kv";
 import { PORT_GUARD_SERVICE } from "../../contracts/port-guard";
 import { DECLARED_JOB_PREFIX, JOB_KEYS, type JobName, JOBS, listJobConsulServices } from "../../contracts/services";
@@ -189,6 +190,3 @@ const LABELLED_BLOCK_TYPES: ReadonlySet<string> = new Set([
 export function consulPolicyText(rules: ConsulRules): string {
   return policyText(rules, LABELLED_BLOCK_TYPES);
 }
-
-/** @deprecated Use {@link listJobsUsingConsul}. */
-export { listJobsUsingConsul as jobsOfConsul };

@@ -1,7 +1,8 @@
 /** Gives a job of the operator's own the Consul ACLs without which its allocations could not start. */
 import type { Construct } from "constructs";
 import { DECLARED_SERVICE_PREFIX } from "../../contracts/declared-services";
-import { consulRole, NOMAD_CLIENT_SERVICE, NOMAD_SERVER_SERVICE, PLATFORM_SERVICES } from "../../contracts/identity";
+import { consulRole, NOMAD_CLIENT_SERVICE, NOMAD_SERVER_SERVICE } from "../../contracts/identity";
+import { PLATFORM_SERVICES } from "../../contracts/services";
 import { PORT_GUARD_SERVICE } from "../../contracts/port-guard";
 import type { JobName } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";

@@ -5,9 +5,6 @@ import { Construct } from "constructs";
 import { kvPaths } from "../../contracts/kv";
 import { GATES_THAT_RECORD_EVIDENCE, type EvidenceGate } from "../../contracts/evidence";
 
-/** @deprecated Import from contracts/evidence.ts. */
-export { GATES_THAT_RECORD_EVIDENCE as EVIDENCE_GATES, type EvidenceGate } from "../../contracts/evidence";
-
 /** Reads the results of the cutover's checks (gates) from Consul, for use in Terraform preconditions. */
 export class CutoverGateResults extends Construct {
   private readonly keys: DataConsulKeys;
@@ -37,6 +34,3 @@ export class CutoverGateResults extends Construct {
     ];
   }
 }
-
-/** @deprecated Use {@link CutoverGateResults}. */
-export { CutoverGateResults as Evidence };

@@ -74,8 +74,3 @@ export function haltRules(switchesMap: string, writes: readonly WriteRoute[] = A
     `  http-request track-sc0 int(0) table ${ORDER_COUNTER} if !safe_method opens_position || !safe_method !allowed_write || !safe_method !plain_path || !safe_method odd_host`,
   ];
 }
-
-/** @deprecated Use {@link IN_FLIGHT_ORDERS_STICK_TABLE}. */
-export { IN_FLIGHT_ORDERS_STICK_TABLE as ORDER_COUNTER_SECTION };
-/** @deprecated Use {@link listWriteRoutes}. */
-export { listWriteRoutes as listKnownWrites };

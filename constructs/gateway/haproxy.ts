@@ -258,6 +258,3 @@ function legacyBackend(env: Environment, { service, legacyPort }: Upstream): str
     `  server legacy ${env.legacy.host.tailnetAddress}:${legacyPort} no-check`,
   ].join("\n");
 }
-
-/** @deprecated Use {@link SERVED_BY_HEADER}. */
-export { SERVED_BY_HEADER as SIDE_HEADER };

@@ -104,6 +104,3 @@ export function browserRules({ hosts, origins, sameOrigin, hostRefusal, originRe
 export function originRules(env: Environment): string[] {
   return browserRules(browserPolicy(env));
 }
-
-/** @deprecated {@link browserRules} forbids framing. */
-export const FRAME_RULE = `  http-response add-header content-security-policy "frame-ancestors 'self'"`;

@@ -40,9 +40,3 @@ export const GATEWAY_SCRIPT = loadShellScript("constructs/gateway/gateway.sh", {
   ADMIN_SOCKET_PORT,
   MAX_FAILURES: MAX_FAILED_POLLS,
 });
-
-/** @deprecated Use {@link MAX_FAILED_POLLS}. */
-export const LOOKS_BEFORE_RESTART = MAX_FAILED_POLLS;
-
-/** @deprecated Use {@link MAX_MAP_UPDATE_DELAY}. */
-export { MAX_MAP_UPDATE_DELAY as SWITCH_SKEW };

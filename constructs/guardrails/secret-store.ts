@@ -62,6 +62,3 @@ function matchesSecretPaths(pattern: string, catalog: readonly Secret[]): boolea
     catalog.some(({ path }) => glob.test(getSecretVariablePath(path)) || glob.test(`secret-history/${path}/1`))
   );
 }
-
-/** @deprecated Use {@link SecretResourceArguments}. */
-export type { SecretResourceArguments as StoreBlock };

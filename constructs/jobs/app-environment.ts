@@ -150,8 +150,3 @@ function variableSources(path: string, values: Record<string, string>): EnvSpec 
     Object.entries(values).map(([key, value]) => [key, { from: "variable", path, value } as EnvSource]),
   );
 }
-
-/** @deprecated Use {@link getServiceTuningEnv}. */
-export { getServiceTuningEnv as tuningValues };
-/** @deprecated Use {@link buildInheritedBackendEnv}. */
-export { buildInheritedBackendEnv as inheritedSettings };

@@ -226,8 +226,3 @@ export function appEnv(
     ...(secretPathsFor(job, buildSecretCatalog(env)).length ? buildTaskVaultSettings(env, job) : {}),
   };
 }
-
-/** @deprecated Use {@link selectEgressNetwork}. */
-export { selectEgressNetwork as toExchange };
-/** @deprecated Use {@link splitCommandAndArgs}. */
-export { splitCommandAndArgs as commandOf };

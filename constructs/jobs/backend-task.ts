@@ -79,8 +79,3 @@ function cookiesTemplate(env: Environment, job: JobName): TemplateSpec {
     perms: "0644",
   };
 }
-
-/** @deprecated Use {@link withCookiesIfDeclared}. */
-export { withCookiesIfDeclared as withNamedCookies };
-/** @deprecated Use {@link withBunPreload}. */
-export { withBunPreload as withPreload };

@@ -48,8 +48,3 @@ export const SNAPSHOT_TABLE_AWK: string =
 
 /** An awk program that reads the snapshot table, newest first, and prints the rows that the retention policy keeps. */
 export const RETENTION_PROGRAM: string = AWK_EPOCH_FUNCTION + loadShellScript("constructs/jobs/backup/retention.awk");
-
-/** @deprecated Use {@link SNAPSHOT_TABLE_AWK}. */
-export { SNAPSHOT_TABLE_AWK as TABLE_PROGRAM };
-/** @deprecated Use {@link RESTIC_TAGS_BY_PLACEHOLDER}. */
-export { RESTIC_TAGS_BY_PLACEHOLDER as TAG_PLACEHOLDERS };

@@ -38,6 +38,3 @@ export function buildResticScript(lastStep = ""): string {
 
 /** The `restic` task's script in an environment whose services have no volume to back up. */
 export const RESTIC_SCRIPT: string = buildResticScript();
-
-/** @deprecated Use {@link POSTGRES_BASE_BACKUP_SCRIPT}. */
-export { POSTGRES_BASE_BACKUP_SCRIPT as DATABASE_SCRIPT };

@@ -332,6 +332,3 @@ function previousKeysTemplate(env: Environment): TemplateSpec {
 export function scriptTemplate(name: string, data: string): TemplateSpec {
   return { data, destination: `local/${name}.sh`, perms: "0755" };
 }
-
-/** @deprecated Use {@link REPORT_TASK_LIFECYCLE}. */
-export { REPORT_TASK_LIFECYCLE as REPORT_LIFECYCLE };

@@ -305,8 +305,3 @@ export function getIngestionRunTimeout(env: Environment): Duration {
   const minutes = readNumericWorkerSetting(env, "INGESTION_RUN_TIMEOUT_MIN");
   return minutes > 0 ? Duration.minutes(minutes) : env.cutover.watch;
 }
-
-/** @deprecated Use {@link GuardianAddresses}. */
-export type { GuardianAddresses as GuardianPlaces };
-/** @deprecated Use {@link getIngestionRunTimeout}. */
-export { getIngestionRunTimeout as runTimeout };

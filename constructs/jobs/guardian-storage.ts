@@ -1,6 +1,6 @@
 /** Alert thresholds for backup restore tests and free disk space, shared by the guardian job and `gvfx status`. */
 import { BACKUP_STATUS_VARIABLE } from "../../contracts/backup";
-import { JOB_RECORDS, type JobRecord } from "../../contracts/services";
+import type { JobRecord } from "../../contracts/services";
 import { BACKUP_DISK_RESERVE } from "../../contracts/volumes";
 import type { Environment } from "../../environments/schema";
 import type { StorageMonitorSettings } from "../../runtime/guardian/storage-monitor";
@@ -29,9 +29,3 @@ export function selectMonitoredJobs(records: readonly JobRecord[]): Severities {
     ),
   );
 }
-
-/**
- * The platform's own periodic jobs whose failed runs raise an alert, with the alert's severity.
- * @deprecated Kept only for backward compatibility.
- */
-export const MONITORED_PERIODIC_JOBS: Severities = selectMonitoredJobs(JOB_RECORDS);

@@ -34,9 +34,6 @@ import { secretEnvTemplate } from "./templates";
 /** Progress deadline of the guardian's deployment: enough for a ten-minute outage and the startup after it. */
 const PROGRESS_DEADLINE = Duration.minutes(15);
 
-/** @deprecated Import from contracts/services.ts. */
-export { GUARDIAN_PORT };
-
 export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
   const { namespace } = env.nomad;
   const { workerOwner, workerLease, traffic, claims, tradingHalt } = kvPaths(namespace);

@@ -19,6 +19,3 @@ export function escapeTaskInterpolation(task: TaskSpec): TaskSpec {
     }),
   };
 }
-
-/** @deprecated Use {@link escapeTaskInterpolation}. */
-export { escapeTaskInterpolation as literalTask };

@@ -214,8 +214,3 @@ export const BUCKET_SETUP_SCRIPT = loadShellScript("constructs/jobs/objectstore/
   EXPIRING_BUCKETS,
   MARKER_BUCKET,
 });
-
-/** @deprecated Use {@link buildBucketLifecycle}. */
-export { buildBucketLifecycle as lifecycle };
-/** @deprecated Use {@link BUCKET_SETUP_SCRIPT}. */
-export { BUCKET_SETUP_SCRIPT as BUCKETS };

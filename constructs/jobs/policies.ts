@@ -105,12 +105,3 @@ export const PRIORITY = {
   service: 40,
   images: 20,
 } as const;
-
-/** @deprecated Use {@link KEEP_RUNNING_ON_DISCONNECT}. */
-export { KEEP_RUNNING_ON_DISCONNECT as STAYS_WHERE_IT_IS };
-/** @deprecated Use {@link RESTART_UNHEALTHY_AFTER}. */
-export { RESTART_UNHEALTHY_AFTER as HANGS_AFTER };
-/** @deprecated Use {@link RESTART_THEN_RESCHEDULE}. */
-export { RESTART_THEN_RESCHEDULE as RESTART_THEN_MOVE };
-/** @deprecated Use {@link PERIODIC_JOB_RESTART_POLICY}. */
-export { PERIODIC_JOB_RESTART_POLICY as RESTART_BEFORE_NEXT_RUN };

@@ -227,8 +227,3 @@ export const ROLE_SETUP_SCRIPT = loadShellScript("constructs/jobs/postgres/roles
   STREAM_SLOT_PREFIX,
   SERIALIZE_DDL: shellCode(SERIALIZE_DDL),
 });
-
-/** @deprecated Use {@link ROLE_SETUP_SCRIPT}. */
-export { ROLE_SETUP_SCRIPT as ROLES };
-/** @deprecated Use {@link toConvexDatabaseName}. */
-export { toConvexDatabaseName as convexDatabase };

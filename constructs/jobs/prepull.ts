@@ -135,8 +135,3 @@ function pullTask({ role, image }: ImageToPull): TaskSpec {
     dnsServer: NODE_TAILNET_ADDRESS,
   };
 }
-
-/** @deprecated Use {@link imagePrepullJob}. */
-export { imagePrepullJob as imagesJob };
-/** @deprecated Use {@link buildReleaseImagePullJob}. */
-export { buildReleaseImagePullJob as releasePullJob };

@@ -39,8 +39,3 @@ export function readRuntimeProgram(file: string): string {
 export function readRuntimeProgramFiles(folder: string): Readonly<Record<string, string>> {
   return { [`${folder}.mjs`]: readRuntimeProgram(`${folder}.mjs`) };
 }
-
-/** @deprecated Use {@link readRuntimeProgram}. */
-export { readRuntimeProgram as programText };
-/** @deprecated Use {@link readRuntimeProgramFiles}. */
-export { readRuntimeProgramFiles as programModules };

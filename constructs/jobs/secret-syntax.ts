@@ -84,6 +84,3 @@ export function buildTaskVaultSettings(
 ): Pick<TaskSpec, "vaultRole"> {
   return env.vault ? { vaultRole: vaultRole(env.nomad.namespace, job) } : {};
 }
-
-/** @deprecated Use {@link buildTaskVaultSettings}. */
-export { buildTaskVaultSettings as secretAccess };

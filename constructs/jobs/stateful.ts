@@ -58,8 +58,3 @@ export function buildDataNodeJob(env: Environment, job: StatefulJob): JobSpec {
     },
   };
 }
-
-/** @deprecated Use {@link buildDataNodeJob}. */
-export { buildDataNodeJob as pinnedToData };
-/** @deprecated Use {@link statefulHealthyDeadline}. */
-export { statefulHealthyDeadline as statefulDeadline };

@@ -70,6 +70,3 @@ function trimTask(env: Environment, lock: ImageLock): TaskSpec {
     init: true,
   };
 }
-
-/** @deprecated Use {@link buildMarketDataTrimJob}. */
-export { buildMarketDataTrimJob as trimJob };

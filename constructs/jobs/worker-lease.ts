@@ -101,6 +101,3 @@ function consulCaPem({ lease: { fallback } }: Environment): string | undefined {
   if ("pem" in fallback.ca) return fallback.ca.pem;
   return existsSync(fallback.ca.file) ? readText(fallback.ca.file) : undefined;
 }
-
-/** @deprecated Use {@link wrapCommandWithLease}. */
-export { wrapCommandWithLease as leasedCommand };

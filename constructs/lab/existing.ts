@@ -162,6 +162,3 @@ plugin "raw_exec" {
 `;
   }
 }
-
-/** @deprecated Use {@link EXISTING_HOST_VOLUME_NAME}. */
-export { EXISTING_HOST_VOLUME_NAME as FOREIGN_VOLUME };

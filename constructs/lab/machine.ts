@@ -224,6 +224,3 @@ function entrypointAndCommand(
   const wait = `until ${hasAddressCheck(address)}; do sleep 0.2; done; exec "$0" "$@"`;
   return { entrypoint: ["/bin/sh", "-c", wait, ...entrypoint], ...(command ? { command } : {}) };
 }
-
-/** @deprecated Use {@link IGNORED_CONTAINER_ATTRIBUTES}. */
-export { IGNORED_CONTAINER_ATTRIBUTES as KEPT_BY_ENGINE };

@@ -1,6 +1,7 @@
 /** The devices on the lab's tailnet, and each one's initial owner: a Tailscale user or ACL tags. */
 import type { Lab } from "../../environments/schema";
-import { tailnetTags, witnessTags } from "../tailnet/policy";
+import { tailnetTags } from "../tailnet/tags";
+import { witnessTags } from "../tailnet/policy";
 import type { TailnetEnvironment } from "../tailnet/policy-types";
 
 /** Tailscale tag of the machines that simulate external services: the registry, the exchange and the alert receiver. */
@@ -60,14 +61,3 @@ export function listLabTailnetDevices(environment: TailnetEnvironment, lab: Lab)
     { name: "guest", address: lab.tailnet!.guest, owner: GUEST_LOGIN },
   ];
 }
-
-/** @deprecated Use {@link EXTERNAL_SERVICE_TAG}. */
-export { EXTERNAL_SERVICE_TAG as OUTSIDE };
-/** @deprecated Use {@link EXIT_NODE_TAG}. */
-export { EXIT_NODE_TAG as EXIT };
-/** @deprecated Use {@link EXTRA_CLIENT_MACHINE}. */
-export { EXTRA_CLIENT_MACHINE as CLIENT };
-/** @deprecated Use {@link DOWNLOAD_SERVER_MACHINE}. */
-export { DOWNLOAD_SERVER_MACHINE as RELEASES };
-/** @deprecated Use {@link listLabTailnetDevices}. */
-export { listLabTailnetDevices as labMembers };

@@ -19,6 +19,3 @@ export const HEADSCALE_DUMMY_ADDRESS = "0.0.0.5";
 
 /** Label of a machine's container that holds its health check, as a shell command. */
 export const HEALTH_CHECK_LABEL = "gvfx.health-check";
-
-/** @deprecated Use {@link HEADSCALE_DUMMY_ADDRESS}. */
-export { HEADSCALE_DUMMY_ADDRESS as CONTROL_ADDRESS };

@@ -205,6 +205,3 @@ export class LabSsh extends Construct {
     ];
   }
 }
-
-/** @deprecated Use {@link SystemdMachineFactory}. */
-export type { SystemdMachineFactory as SystemMachine };

@@ -6,7 +6,7 @@
 import { Volume } from "@cdktf/provider-docker/lib/volume";
 import { Construct } from "constructs";
 import { CLUSTER_PORTS } from "../../contracts/services";
-import { tailnetTags } from "../tailnet/policy";
+import { tailnetTags } from "../tailnet/tags";
 import type { TailnetEnvironment } from "../tailnet/policy-types";
 import type { LabCa } from "./ca";
 import { LabMachine, SINGLE_THREADED_GO, type LabNetworkProps } from "./machine";
@@ -14,9 +14,6 @@ import { EXIT_NODE_TAG, listLabTailnetDevices, EXTERNAL_SERVICE_TAG } from "./me
 import { containerAddress, containerName, HEADSCALE_DUMMY_ADDRESS } from "./names";
 import type { SystemdMachineFactory } from "./nodes";
 import { hasAddressCheck, type TailnetJoinConfig } from "./membership";
-
-/** @deprecated Import from membership.ts. */
-export type { TailnetJoinConfig as Membership } from "./membership";
 
 const CONTROL_SERVER_NAME = "control";
 const CA_PATH = "/etc/tailnet/ca.pem";
@@ -251,8 +248,3 @@ ${all.map(({ to, on }) => `listen on-${on}\n  bind :${on}\n  server there ${to}\
     ],
   });
 }
-
-/** @deprecated Use {@link createExitNodeMachine}. */
-export { createExitNodeMachine as exitMachine };
-/** @deprecated Use {@link NON_PLATFORM_SERVICE_PORT}. */
-export { NON_PLATFORM_SERVICE_PORT as UNRELATED_PORT };

@@ -105,6 +105,3 @@ const WAIT_FOR_JOIN_SCRIPT = `for try in $(seq 300); do
 done
 echo "The witness has not joined the lab's tailnet within a minute. See its log: npm run gvfx -- lab logs witness"
 exit 1`;
-
-/** @deprecated Use {@link buildDockerExecProvisioner}. */
-export { buildDockerExecProvisioner as inside };

@@ -44,6 +44,3 @@ export function dashboardSources(): Readonly<Record<string, string>> {
   const own = Object.entries(DASHBOARD_BUNDLES).map(([name, bundle]) => [name, bundleFile(SOURCE_ROOT, bundle)]);
   return { ...Object.fromEntries(own), ...chartLibraryFiles() };
 }
-
-/** @deprecated Use {@link dashboardSources}. */
-export const screenSources = dashboardSources;

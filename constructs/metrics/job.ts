@@ -29,8 +29,6 @@ import { ruleFile } from "./rules";
 import { defineDashboard } from "./dashboard";
 
 const PROMETHEUS_CPU_MHZ = 100;
-/** @deprecated Use `dashboardSources` of dashboard-files.ts. */
-export { screenSources } from "./dashboard-files";
 
 const PROMETHEUS_PORT = port(9090);
 const EXPORTER_PORT = port(9187);

@@ -160,6 +160,3 @@ export function ruleFile(env: Environment): object {
   }));
   return { groups: [{ name: "platform", rules }] };
 }
-
-/** @deprecated Use {@link CERT_EXPIRY_ALERT_THRESHOLD}. */
-export { CERT_EXPIRY_ALERT_THRESHOLD as RENEW_WITHIN };

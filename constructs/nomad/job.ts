@@ -11,9 +11,6 @@ import type { ApiJob } from "./api";
 import { renderJob, stableJson } from "./render";
 import type { JobSpec } from "./spec";
 
-/** @deprecated Import from contracts/escaping.ts. */
-export { escapeTemplates, unescapeTemplates } from "../../contracts/escaping";
-
 export interface NomadJobProps {
   readonly job: JobSpec;
   /** Whether Terraform refuses to destroy the job. */

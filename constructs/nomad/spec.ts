@@ -271,6 +271,3 @@ export interface TemplateSpec {
   /** Renders changes immediately. @default Nomad waits five seconds for further changes */
   readonly atOnce?: true;
 }
-
-/** @deprecated Use {@link isScheduledGroup}. */
-export { isScheduledGroup as runsAtTimes };

@@ -17,9 +17,6 @@ export type VaultRules = {
   readonly path: Readonly<Record<string, { readonly capabilities: readonly VaultCapability[] }>>;
 };
 
-/** @deprecated Import from contracts/secrets.ts. */
-export { jobsWithSecrets } from "../../contracts/secrets";
-
 /**
  * Vault's API path for a snapshot of its integrated storage. The snapshot holds all of Vault's data, still encrypted.
  */

@@ -12,7 +12,8 @@ import { nomadJwksUrl, VAULT_AUDIENCE, vaultOperatorPolicy, vaultRole } from "..
 import type { Secret } from "../../contracts/secrets";
 import type { JobName } from "../../contracts/services";
 import type { Duration } from "../../contracts/units";
-import { jobRules, jobsWithSecrets, operatorRules, vaultPolicyText } from "./vault-rules";
+import { jobRules, operatorRules, vaultPolicyText } from "./vault-rules";
+import { jobsWithSecrets } from "../../contracts/secrets";
 
 export interface VaultWorkloadsProps {
   /** Nomad namespace of the jobs. */

@@ -67,10 +67,3 @@ function isStateOf({ type, config }: z.output<typeof backendSchema>, other: Back
     config.workspaces.name === `${other.workspacePrefix}-${stack}`
   );
 }
-
-/** @deprecated Use {@link clearForeignBackendCache}. */
-export { clearForeignBackendCache as forgetOtherStates };
-/** @deprecated Use {@link readCachedBackend}. */
-export { readCachedBackend as rememberedBackend };
-/** @deprecated Use {@link matchesAnyBackend}. */
-export { matchesAnyBackend as isStateOfAny };

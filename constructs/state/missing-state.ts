@@ -62,6 +62,3 @@ export function syncMissingStateGuardFile(folder: string, problem: Error | undef
   const conditions = problem ? [{ condition: "false", message: problem.message }] : [];
   syncPlanConditions(join(folder, STACK_FILES.missingState), "state_exists", conditions);
 }
-
-/** @deprecated Use {@link syncMissingStateGuardFile}. */
-export { syncMissingStateGuardFile as setPlanRefusal };

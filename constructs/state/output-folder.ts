@@ -124,6 +124,3 @@ function writeRedirectManifest(own: string, cdktfOutdir: string): void {
   }
   writeFileAtomically(join(cdktfOutdir, MANIFEST), `${JSON.stringify(manifest, null, 2)}\n`);
 }
-
-/** @deprecated Use {@link synthesizeToOutputFolder}. */
-export { synthesizeToOutputFolder as writeInPlace };

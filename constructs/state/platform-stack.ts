@@ -99,6 +99,3 @@ export function danglingReferences(stacks: readonly (readonly [id: string, text:
     );
   });
 }
-
-/** @deprecated Use {@link CrossStackLocal}. */
-export { CrossStackLocal as FromOtherStack };

@@ -56,6 +56,3 @@ function isLiteral(value: unknown): boolean {
 function isPlainObject(value: unknown): value is Record<string, unknown> {
   return Object.getPrototypeOf(value) === Object.prototype && !Tokenization.isResolvable(value);
 }
-
-/** @deprecated Use {@link withFastTokenResolution}. */
-export { withFastTokenResolution as withFastResolution };

@@ -293,6 +293,3 @@ function legacyGrants(environment: TailnetEnvironment, tags: TailnetTags): Acces
     },
   ];
 }
-
-/** @deprecated Use {@link isWitnessExitNode}. */
-export { isWitnessExitNode as witnessIsExit };

@@ -86,6 +86,3 @@ export function mergePlatformEntriesIntoPolicy(environment: TailnetEnvironment, 
     tests: merged("tests", isOurTest),
   };
 }
-
-/** @deprecated Use {@link mergePlatformEntriesIntoPolicy}. */
-export { mergePlatformEntriesIntoPolicy as candidatePolicy };

@@ -83,26 +83,3 @@ export const renderPortRanges = (entries: string): string => `flatten([
 /** Returns HCL that tests whether two port ranges overlap. */
 export const renderPortRangesOverlap = (a: string, b: string): string =>
   `(${a}.proto == ${b}.proto && ${a}.low <= ${b}.high && ${b}.low <= ${a}.high)`;
-
-/** @deprecated Use {@link MERGE_LOCAL_NAMES}. */
-export { MERGE_LOCAL_NAMES as LOCAL };
-/** @deprecated Use {@link platformPolicyRef}. */
-export { platformPolicyRef as ours };
-/** @deprecated Use {@link bindHclVariable}. */
-export { bindHclVariable as bind };
-/** @deprecated Use {@link renderLowercaseKeys}. */
-export { renderLowercaseKeys as lowerKeys };
-/** @deprecated Use {@link renderLivePolicyList}. */
-export { renderLivePolicyList as listSection };
-/** @deprecated Use {@link renderLivePolicyMap}. */
-export { renderLivePolicyMap as mapSection };
-/** @deprecated Use {@link mergeLocalRef}. */
-export { mergeLocalRef as local };
-/** @deprecated Use {@link renderTargetHost}. */
-export { renderTargetHost as hostOf };
-/** @deprecated Use {@link renderPortRanges}. */
-export { renderPortRanges as portRanges };
-/** @deprecated Use {@link renderPortRangesOverlap}. */
-export { renderPortRangesOverlap as overlaps };
-/** @deprecated Use {@link toTerraformInterpolation}. */
-export { toTerraformInterpolation as expression };

@@ -53,12 +53,3 @@ export function listDeviceSelectors(
       )
     : [{ way: tag, name: tag }];
 }
-
-/** @deprecated Use {@link PROTOCOL_PORT_PATTERN}. */
-export { PROTOCOL_PORT_PATTERN as CONNECTION };
-/** @deprecated Use {@link HOST_PORT_PATTERN}. */
-export { HOST_PORT_PATTERN as TARGET };
-/** @deprecated Use {@link coversProtocolAndPort}. */
-export { coversProtocolAndPort as admits };
-/** @deprecated Use {@link listDeviceSelectors}. */
-export { listDeviceSelectors as namesOfDevices };

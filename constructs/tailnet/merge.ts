@@ -31,23 +31,19 @@ import {
   renderPortRanges,
   type Locals,
 } from "./expressions";
-import {
-  buildOpenPortCheckLocals,
-  toPlatformPolicyEntries,
-  type LivePolicy,
-  type MergeInput,
-  type MergeLocals,
-} from "./merge-input";
-import { renderedPolicy, tailnetPolicy, tailnetTags } from "./policy";
+import { renderedPolicy, tailnetPolicy } from "./policy";
+import { tailnetTags } from "./tags";
 import type { TailnetEnvironment } from "./policy-types";
 import { platformPorts } from "./ports";
 import type { PlatformPolicyToMerge } from "./merge-subject";
 
-/** @deprecated Import from merge-subject.ts. */
-export type { PlatformPolicyToMerge as MergeSubject } from "./merge-subject";
-
-/** @deprecated Import from the module that defines it. */
-export { POLICY_MERGE_RESULT_LOCAL_NAMES as MERGE, type MergeInput, type MergeLocals } from "./merge-input";
+/** Terraform expressions that read the tailnet's current policy file. */
+export interface LivePolicy {
+  /** HCL expression of the live policy as JSON text. */
+  readonly json: string;
+  /** HCL expression of the live policy's original HuJSON text, including comments. */
+  readonly hujson: string;
+}
 
 /**
  * Returns an environment's entries for the tailnet policy merge, with the tags and ports that identify them as the
@@ -180,15 +176,3 @@ export function policyLocals(subject: PlatformPolicyToMerge, { json, hujson }: L
     ),
   };
 }
-
-/**
- * Returns the Terraform locals of the tailnet policy merge, for a caller that has policy entries but no `Environment`.
- * All ports of the devices with the caller's tags count as used by the platform.
- * @deprecated Kept only for backward compatibility.
- */
-export function mergeLocals(input: MergeInput): MergeLocals {
-  return { ...policyLocals(toPlatformPolicyEntries(input), input), ...buildOpenPortCheckLocals(input) } as MergeLocals;
-}
-
-/** @deprecated Use {@link buildPlatformPolicyEntries}. */
-export { buildPlatformPolicyEntries as mergeSubject };

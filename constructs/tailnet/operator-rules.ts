@@ -14,7 +14,8 @@ import {
   renderPortRanges,
   type Locals,
 } from "./expressions";
-import { tailnetPolicy, tailnetTags } from "./policy";
+import { tailnetPolicy } from "./policy";
+import { tailnetTags } from "./tags";
 import type { TailnetEnvironment } from "./policy-types";
 import { buildNodePortAllowlists, buildGrantsBeforeFirstDeploy } from "./ports";
 import { renderContainsAddress, renderNodeAddressesByIpSet, type DestinationMatchInputs } from "./reach";
@@ -223,8 +224,3 @@ export function buildRulesBrokenByTaggingWarning(environment: TailnetEnvironment
     ].join("\n"),
   };
 }
-
-/** @deprecated Use {@link buildRulesBrokenByTaggingWarning}. */
-export { buildRulesBrokenByTaggingWarning as lapsingRulesWarning };
-/** @deprecated Use {@link renderDeviceTags}. */
-export { renderDeviceTags as tagsOf };

@@ -48,6 +48,3 @@ export function tailnetMachines(environment: TailnetEnvironment): TailnetMachine
     return { ...same[0], known: unique(same.flatMap(({ known }) => known)) };
   });
 }
-
-/** @deprecated Use {@link TailnetMachineIdentity}. */
-export type { TailnetMachineIdentity as Party };

@@ -14,9 +14,6 @@ import {
 import { needsPlatformMarkerTag } from "./policy";
 import type { AccessGrant, AccessTest, TailnetPolicy } from "./policy-types";
 
-/** @deprecated Import from the module that defines it. */
-export { mayReach };
-
 /** Selectors that match an unbounded set of devices. */
 const UNBOUNDED_SELECTORS = new Set([
   "*",

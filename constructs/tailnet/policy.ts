@@ -7,14 +7,8 @@ import { hostOf, mayReach, listDeviceSelectors, portOf } from "./may-reach";
 import { accessGrants, isWitnessExitNode } from "./access-grants";
 import { accessTests } from "./access-tests";
 import { isAddress, unique } from "./selectors";
-import { buildDefaultTailnetTags, isLegacyHostSeparateMachine, isLegacyHostTagged, tailnetTags } from "./tags";
+import { buildDefaultTailnetTags, isLegacyHostTagged, tailnetTags } from "./tags";
 import type { AccessTest, AccessGrant, TailnetEnvironment, TailnetPolicy } from "./policy-types";
-
-/** @deprecated Import from policy-types.ts. */
-export type { TailnetEnvironment, AccessGrant, AccessTest, TailnetTags, TailnetPolicy } from "./policy-types";
-
-/** @deprecated Import from the module that defines it. */
-export { isLegacyHostSeparateMachine as legacyHasOwnHost, isLegacyHostTagged as legacyIsTagged, tailnetTags };
 
 /** Returns whether the environment's network is a tailnet. Only such an environment has an access policy. */
 export function hasTailnet(environment: Environment): environment is TailnetEnvironment {
@@ -137,8 +131,3 @@ function dropOwnerDependentDenials(policy: TailnetPolicy, test: AccessTest): Acc
   );
   return deny.length > 0 ? [{ ...test, deny }] : [];
 }
-
-/** @deprecated Use {@link requireTailnetEnvironment}. */
-export { requireTailnetEnvironment as onTailnet };
-/** @deprecated Use {@link needsPlatformMarkerTag}. */
-export { needsPlatformMarkerTag as needsMarker };

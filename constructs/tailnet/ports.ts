@@ -6,7 +6,8 @@ import { listServicePorts } from "../../contracts/fixed-ports";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { legacyPorts } from "./access-grants";
 import { tailnetMachines } from "./parties";
-import { tailnetTags, witnessTags } from "./policy";
+import { tailnetTags } from "./tags";
+import { witnessTags } from "./policy";
 import type { AccessGrant, TailnetEnvironment, TailnetPolicy } from "./policy-types";
 import { isAddress, nodeAddresses, unique } from "./selectors";
 
@@ -122,8 +123,3 @@ export function buildGrantsBeforeFirstDeploy(
     .map(({ src, dst, ip }) => ({ src: untagged(src), dst: untagged(dst), ip }))
     .filter(({ src, dst }) => src.length > 0 && dst.length > 0);
 }
-
-/** @deprecated Use {@link buildNodePortAllowlists}. */
-export { buildNodePortAllowlists as guardedNodes };
-/** @deprecated Use {@link buildGrantsBeforeFirstDeploy}. */
-export { buildGrantsBeforeFirstDeploy as interimGrants };

@@ -54,10 +54,3 @@ export function renderNodeAddressesByIpSet(reach: DestinationMatchInputs): strin
   );
   return `flatten([for sets0 in [{}] : ${nested}])[0]`;
 }
-
-/** @deprecated Use {@link DestinationMatchInputs}. */
-export type { DestinationMatchInputs as Reach };
-/** @deprecated Use {@link renderContainsAddress}. */
-export { renderContainsAddress as holds };
-/** @deprecated Use {@link renderNodeAddressesByIpSet}. */
-export { renderNodeAddressesByIpSet as nodesOfSets };

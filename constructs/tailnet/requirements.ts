@@ -1,5 +1,6 @@
 /** The device tags and OAuth scopes that a deploy requires. */
-import { appNodeTags, tailnetTags, witnessTags } from "./policy";
+import { appNodeTags, witnessTags } from "./policy";
+import { tailnetTags } from "./tags";
 import { isLegacyHostTagged } from "./tags";
 import type { TailnetEnvironment } from "./policy-types";
 

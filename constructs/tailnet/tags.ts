@@ -33,10 +33,3 @@ export function isLegacyHostSeparateMachine({ legacy }: Pick<Environment, "legac
 export function isLegacyHostTagged(environment: TailnetEnvironment): boolean {
   return isLegacyHostSeparateMachine(environment) && environment.tailnet.legacyIdentity !== "user";
 }
-
-/** @deprecated Use {@link buildDefaultTailnetTags}. */
-export { buildDefaultTailnetTags as derivedTags };
-/** @deprecated Use {@link isLegacyHostSeparateMachine}. */
-export { isLegacyHostSeparateMachine as legacyHasOwnHost };
-/** @deprecated Use {@link isLegacyHostTagged}. */
-export { isLegacyHostTagged as legacyIsTagged };

@@ -61,8 +61,3 @@ export function fixedAuthKeyDescription({ name }: Pick<Environment, "name">): st
 export function witnessMachineTags(environment: string): string[] {
   return [environment, "gvfx", "nomad-witness"];
 }
-
-/** @deprecated Use {@link fixedAuthKeyDescription}. */
-export { fixedAuthKeyDescription as lastingKeyDescription };
-/** @deprecated Use {@link WitnessHostnameGenerator}. */
-export { WitnessHostnameGenerator as WitnessName };

@@ -4,7 +4,7 @@
  */
 import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
 import { findDuplicatePairErrors } from "../../contracts/markets";
-import { BINANCE_BACKFILLS, BINANCE_POOL } from "../../contracts/binance";
+import { BINANCE_BACKFILLS } from "../../contracts/binance";
 import { listDeclaredServices } from "../../contracts/declared-services";
 import { BACKEND_JOB_DB_POOL_SIZE } from "../../contracts/postgres";
 import { convertIntervalToCron } from "../../contracts/schedule";
@@ -51,7 +51,7 @@ function requiredPostgresConnections(
     convex: convexPool,
     api: appPool * env.replicas.api * 2,
     worker: appPool,
-    ...(env.binance ? { binance: BINANCE_POOL * (1 + BINANCE_BACKFILLS.length) } : {}),
+    ...(env.binance ? { binance: BACKEND_JOB_DB_POOL_SIZE * (1 + BINANCE_BACKFILLS.length) } : {}),
     // Each run of a job in `app.jobs` uses one extra Postgres connection to hold its lock.
     ...(env.app?.jobs ? { jobs: (BACKEND_JOB_DB_POOL_SIZE + 1) * Object.keys(env.app.jobs).length } : {}),
     ...(pooled > 0 ? { services: pooled } : {}),

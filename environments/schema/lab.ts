@@ -111,6 +111,3 @@ export const labSchema = z.strictObject({
     }),
   ),
 });
-
-/** @deprecated Use {@link LAB_PUBLIC_HOSTNAME}. */
-export { LAB_PUBLIC_HOSTNAME as OUTSIDE_NAME };

@@ -6,7 +6,6 @@ const DAEMONIZE_SCRIPT = "scripts/daemonize-backend.sh";
 export const LEGACY_PID_FILES = {
   api: ".pids/backend-api.pid",
   worker: ".pids/backend-jobs.pid",
-  rlService: ".pids/rl-service.pid",
 };
 
 /** Joins lines into a `bash -c` command. The login shell may be zsh or fish, but backend/.env is written for bash. */
@@ -46,7 +45,7 @@ const startBackendCommand = (entry: string, pidFile: string, log: string, ...wra
     sh`"$@" bun run "$PWD/${entry}" >>${log} 2>&1 & echo $! >${pidFile}`,
   );
 
-type CommandName = "start" | "stop" | "restart" | "status" | "convexAdminKey";
+type CommandName = "start" | "convexAdminKey";
 type ProcessCommandName = "startWorker" | "startApi" | "startFrontend" | "stopFrontend";
 
 export function legacyCommands(frontendPort: number): Record<CommandName | ProcessCommandName, string> {
@@ -54,9 +53,6 @@ export function legacyCommands(frontendPort: number): Record<CommandName | Proce
   const compose = "deploy/local/convex-selfhost";
   return {
     start: `${DAEMONIZE_SCRIPT} start`,
-    stop: `${DAEMONIZE_SCRIPT} stop`,
-    restart: `${DAEMONIZE_SCRIPT} restart`,
-    status: `${DAEMONIZE_SCRIPT} status`,
     startWorker: startBackendCommand(
       "backend/src/jobs/worker.ts",
       LEGACY_PID_FILES.worker,

@@ -77,18 +77,10 @@ export const legacyHostSchema = z.strictObject({
     api: nonEmpty(".pids/backend-api.pid"),
     /** PID file of the worker. */
     worker: nonEmpty(".pids/backend-jobs.pid"),
-    /** Unused; accepted for compatibility. */
-    rlService: nonEmpty(".pids/rl-service.pid"),
   }),
   commands: z.strictObject({
     /** Command to start any stopped backend process. Used only without `startApi`. */
     start: command("scripts/daemonize-backend.sh start"),
-    /** Unused; accepted for compatibility. */
-    stop: command("scripts/daemonize-backend.sh stop"),
-    /** Unused; accepted for compatibility. */
-    restart: command("scripts/daemonize-backend.sh restart"),
-    /** Unused; accepted for compatibility. */
-    status: command("scripts/daemonize-backend.sh status"),
     /**
      * Command that starts only the legacy worker. The default runs it under the Consul lease if the app's own start
      * script does.

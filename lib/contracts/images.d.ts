@@ -108,7 +108,4 @@ export declare function nodePlatform({ versions, }: {
         };
     };
 }): string;
-/** @deprecated Use {@link MINIO_FORK_IMAGE}. */
-export { MINIO_FORK_IMAGE as SILO };
-/** @deprecated Use {@link OBJECT_STORE_EXECUTABLE}. */
-export { OBJECT_STORE_EXECUTABLE as OBJECT_SERVER };
+export {};

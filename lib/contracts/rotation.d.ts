@@ -49,19 +49,3 @@ export declare function planNextRotationStep({ accepted, used }: KeyRotationStat
  * rotated keeps its ids.
  */
 export declare function addGenerationSuffix(name: string, generationNumber: number): string;
-/** @deprecated Use {@link parseCaFile}. */
-export declare const parseAuthority: typeof parseCaFile;
-/** @deprecated Use {@link normalizePem}. */
-export { normalizePem as pemOf };
-/** @deprecated Use {@link currentRotationStep}. */
-export { currentRotationStep as stepOf };
-/** @deprecated Use {@link planNextRotationStep}. */
-export { planNextRotationStep as nextOf };
-/** @deprecated Use {@link addGenerationSuffix}. */
-export { addGenerationSuffix as ofGeneration };
-/** @deprecated Use {@link CLUSTER_WIDE_KEY_NAMES}. */
-export { CLUSTER_WIDE_KEY_NAMES as SHARED_KEYS };
-/** @deprecated Use {@link KEY_ROTATION_STEPS}. */
-export { KEY_ROTATION_STEPS as STEPS };
-/** @deprecated Use {@link INITIAL_KEY_ROTATION_STATE}. */
-export { INITIAL_KEY_ROTATION_STATE as FIRST_GENERATIONS };

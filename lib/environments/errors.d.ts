@@ -4,5 +4,3 @@
  * to file system errors in the working directory.
  */
 export declare function formatError(error: unknown): string;
-/** @deprecated Use `formatError`. The main.ts of release 6530c7e imports this name. */
-export declare const told: typeof formatError;

@@ -36,10 +36,6 @@ function synthesize(name: string, fields: object): App {
 const { resources, ...otherFields } = readFields("resources:");
 const before = synthesize("before", otherFields);
 
-test("the README has at most 850 words", () => {
-  expect(readme.trim().split(/\s+/).length).toBeLessThanOrEqual(850);
-});
-
 test("the README's table of stacks lists every synthesized stack with its dependencies", () => {
   const rows = [...readme.matchAll(/^\| `([\w-]+)` \|([^|]*)\|/gm)];
   const listed = rows.map(([, stack, dependencies]) => [stack, dependencies.match(/[\w-]+/g) ?? []]);

@@ -41,12 +41,12 @@ describe("--set", () => {
         "tuning.api.OPS_READ_TIMEOUT_MS=9",
         "tuning.api.CORS_ORIGIN=*",
         "resources.api.cpuMhz=5",
-        "legacy.commands.stop=x",
+        "legacy.commands.start=x",
       ),
     );
     expect(tuning.api).toEqual({ CORS_ORIGIN: "*", OPS_READ_TIMEOUT_MS: "9", RL_SERVICE_TIMEOUT_MS: "1200000" });
     expect(resources.api).toEqual({ cpuMhz: 5, memory: "1GiB", memoryMax: "2GiB" });
-    expect(legacy.commands).toEqual({ ...withDefaults(base).legacy.commands, stop: "x" });
+    expect(legacy.commands).toEqual({ ...withDefaults(base).legacy.commands, start: "x" });
   });
 
   test.each(["name", "=1", "a..b=1", "a=[x]", "constructor.prototype.x=1", "name.x=1", "nodes[5].name=x", "nodes.x=1"])(

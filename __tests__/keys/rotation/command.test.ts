@@ -100,8 +100,7 @@ describe("CA and gossip key", () => {
 
   test("a second CA rotation advances from the second generation of the CA to the third", async () => {
     await rotate("ca", ...CONFIRMED);
-    // The released name.
-    await rotate("authority", ...CONFIRMED);
+    await rotate("ca", ...CONFIRMED);
     expect(file.rotation.authority).toEqual(third);
   });
 

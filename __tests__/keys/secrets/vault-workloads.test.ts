@@ -1,4 +1,4 @@
-import { jobsWithSecrets } from "../../../constructs/secrets/vault-rules";
+import { jobsWithSecrets } from "../../../contracts/secrets";
 import { vaultRole } from "../../../contracts/identity";
 import { secretPathsFor, SECRETS } from "../../../contracts/secrets";
 import { JOB_KEYS, JOBS } from "../../../contracts/services";

@@ -1,6 +1,6 @@
 /** Tests the validation of an environment's data move settings, with each error planted. */
 import { accessGrants } from "../../../constructs/tailnet/access-grants";
-import { tailnetTags } from "../../../constructs/tailnet/policy";
+import { tailnetTags } from "../../../constructs/tailnet/tags";
 import { EnvironmentError, parseEnvironment } from "../../../environments/parse";
 import { lab } from "../../../environments/lab";
 import { production } from "../../../environments/example";

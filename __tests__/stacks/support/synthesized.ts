@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { App } from "cdktf";
-import { unescapeTemplates } from "../../../constructs/nomad/job";
+import { unescapeTemplates } from "../../../contracts/escaping";
 import type { ApiJob } from "../../../constructs/nomad/api";
 import { UNPINNED_IMAGES, type ImageLock } from "../../../contracts/images";
 import type { Environment } from "../../../environments/schema";

@@ -24,8 +24,3 @@ export const APP_JOBS_FIX =
   "Deploy to other machines, because the platform does not migrate from these jobs. " +
   "Keep their Convex, Postgres and object store running: they hold the app's data. " +
   "If a job is only a leftover of an app that now runs elsewhere, see docs/guides/adopt.md#adopt-a-nomad-cluster";
-
-/** @deprecated Use {@link APP_JOB_SPEC_PATTERN}. */
-export { APP_JOB_SPEC_PATTERN as APP_JOB_CONTENT };
-/** @deprecated Use {@link DUPLICATE_WORKER_WARNING}. */
-export { DUPLICATE_WORKER_WARNING as APP_JOBS_RISK };

@@ -23,6 +23,3 @@ export function formatRewrites(rules: readonly ConfigRewriteRule[]): string {
  * prints the file with values replaced.
  */
 export const CONFIG_READER_FUNCTIONS = loadShellScript("constructs/cluster/adopt/config-reader.sh");
-
-/** @deprecated Use {@link CONFIG_READER_FUNCTIONS}. */
-export { CONFIG_READER_FUNCTIONS as CONFIG_READER };

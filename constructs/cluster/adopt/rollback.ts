@@ -28,6 +28,3 @@ export const ROLLBACK = loadShellScript("constructs/cluster/adopt/rollback.sh", 
   HOSTS_MARK: JWKS_HOSTS_ENTRY_COMMENT,
   HTTP_PORT: CLUSTER_PORTS.nomadHttp,
 });
-
-/** @deprecated Use {@link JWKS_HOSTS_ENTRY_COMMENT}. */
-export { JWKS_HOSTS_ENTRY_COMMENT as HOSTS_MARK };

@@ -83,12 +83,3 @@ export const AGENT_SETTINGS_FUNCTIONS = loadShellScript("constructs/cluster/adop
   MIN_ALLOCATIONS,
   HIDDEN: REDACTED_SETTING_VALUE,
 });
-
-/** @deprecated Use {@link SettingOverride}. */
-export type { SettingOverride as Reset };
-/** @deprecated Use {@link SETTING_OVERRIDES}. */
-export { SETTING_OVERRIDES as RESETS };
-/** @deprecated Use {@link REDACTED_SETTING_VALUE}. */
-export { REDACTED_SETTING_VALUE as HIDDEN };
-/** @deprecated Use {@link AGENT_SETTINGS_FUNCTIONS}. */
-export { AGENT_SETTINGS_FUNCTIONS as SETTINGS };

@@ -99,8 +99,3 @@ refuse_unadoptable() {
   [ -z "$problems" ] || fail "cannot be adopted, so Nomad was not changed:$problems"
 }
 `;
-
-/** @deprecated Use {@link ADOPTION_SURVEY_SCRIPT}. */
-export { ADOPTION_SURVEY_SCRIPT as SURVEY };
-/** @deprecated Use {@link ADOPTION_CHECK_FUNCTION}. */
-export { ADOPTION_CHECK_FUNCTION as REFUSE_UNADOPTABLE };

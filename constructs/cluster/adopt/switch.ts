@@ -27,6 +27,3 @@ export const AGENT_SWITCH_FUNCTIONS = loadShellScript("constructs/cluster/adopt/
   WATCHDOG_UNIT,
   WATCHDOG: shellCode(WATCHDOG.trim()),
 });
-
-/** @deprecated Use {@link AGENT_SWITCH_FUNCTIONS}. */
-export { AGENT_SWITCH_FUNCTIONS as SWITCH };

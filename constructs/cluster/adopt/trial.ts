@@ -26,6 +26,3 @@ export const CONFIG_TEST_FUNCTIONS = loadShellScript("constructs/cluster/adopt/t
   ISOLATION: shellCode(formatRewrites(ISOLATION)),
   SANDBOX: shellCode(loadShellScript("constructs/cluster/adopt/trial-sandbox.sh").trim()),
 });
-
-/** @deprecated Use {@link CONFIG_TEST_FUNCTIONS}. */
-export { CONFIG_TEST_FUNCTIONS as TRIAL };

@@ -8,9 +8,6 @@ import { loadShellScript } from "../../shell-script";
  */
 export const CONSUL_APPLY_FUNCTIONS = loadShellScript("constructs/cluster/apply/consul.sh");
 
-/** @deprecated Use {@link CONSUL_APPLY_FUNCTIONS}. */
-export { CONSUL_APPLY_FUNCTIONS as CONSUL_AGENT };
-
 /** Returns the command that copies the gossip key between nodes. Each shell on the way removes one level of quotes. */
 export function formatGossipKeyCopyCommand(path: string): string {
   return sh`ssh OTHER sudo cat ${quoteIfNeeded(path)} | ssh THIS '${sh`sudo sh -c "${sh`umask 077; cat >${path}`}"`}'`;

@@ -12,8 +12,3 @@ export const BUNDLE_FILE_HEADER_PREFIX = "@@file";
  * header line `@@file UNIT MODE GROUP PATH` followed by its content. Requires `$work`, `$bundle`, `$state` and `say`.
  */
 export const BUNDLE_INSTALL_FUNCTIONS = loadShellScript("constructs/cluster/apply/files.sh");
-
-/** @deprecated Use {@link BUNDLE_FILE_HEADER_PREFIX}. */
-export { BUNDLE_FILE_HEADER_PREFIX as FILE_MARK };
-/** @deprecated Use {@link BUNDLE_INSTALL_FUNCTIONS}. */
-export { BUNDLE_INSTALL_FUNCTIONS as BUNDLE_FILES };

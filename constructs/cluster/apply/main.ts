@@ -10,6 +10,3 @@ import { loadShellScript } from "../../shell-script";
  * - `turn` applies every other change, one node at a time, and requires a healthy cluster before and after.
  */
 export const APPLY_MAIN_SCRIPT = loadShellScript("constructs/cluster/apply/main.sh");
-
-/** @deprecated Use {@link APPLY_MAIN_SCRIPT}. */
-export { APPLY_MAIN_SCRIPT as MAIN };

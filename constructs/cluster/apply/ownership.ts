@@ -68,10 +68,3 @@ found=$(printf '%s' "$found" | awk '!seen[$0]++ { printf "%s%s", (NR > 1 ? ", " 
   fail "is listed as having its own Consul agent, but runs the platform's, which would lose its tokens. Fix: remove the node from consul.existingAgents and consul.servers"
 former=$(former_agent)
 `;
-
-/** @deprecated Use {@link LIST_FOREIGN_AGENTS_FUNCTION}. */
-export { LIST_FOREIGN_AGENTS_FUNCTION as FOREIGN_AGENTS };
-/** @deprecated Use {@link FOREIGN_AGENT_CHECK_SCRIPT}. */
-export { FOREIGN_AGENT_CHECK_SCRIPT as REFUSE_FOREIGN_NODE };
-/** @deprecated Use {@link buildForeignAgentCheckSettings}. */
-export { buildForeignAgentCheckSettings as ownershipSettings };

@@ -11,6 +11,3 @@ import { loadShellScript } from "../../shell-script";
  * `fail`.
  */
 export const QUORUM_CHECK_FUNCTIONS = loadShellScript("constructs/cluster/apply/quorum.sh");
-
-/** @deprecated Use {@link QUORUM_CHECK_FUNCTIONS}. */
-export { QUORUM_CHECK_FUNCTIONS as QUORUM };

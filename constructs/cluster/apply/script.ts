@@ -24,9 +24,6 @@ import { buildOwnerSettings, OWNER_FUNCTIONS } from "./owner";
 import { buildForeignAgentCheckSettings, FOREIGN_AGENT_CHECK_SCRIPT } from "./ownership";
 import { QUORUM_CHECK_FUNCTIONS } from "./quorum";
 
-/** @deprecated Import from contracts/shell.ts. */
-export { quoteShellWord as quoted };
-
 /**
  * Rollout phase that the apply script runs: prepare an adoption, start a stopped server, or update one node in the
  * rolling restart.
@@ -225,12 +222,3 @@ export const APPLY_SCRIPT_BODY = [
   AGENT_TAKEOVER_FUNCTIONS,
   APPLY_MAIN_SCRIPT,
 ].join("");
-
-/** @deprecated Use {@link renderApplyScriptHeader}. */
-export { renderApplyScriptHeader as applyHead };
-/** @deprecated Use {@link renderApplyScriptVariables}. */
-export { renderApplyScriptVariables as applySettings };
-/** @deprecated Use {@link RUN_AS_ROOT_SCRIPT}. */
-export { RUN_AS_ROOT_SCRIPT as AS_ROOT };
-/** @deprecated Use {@link APPLY_SCRIPT_BODY}. */
-export { APPLY_SCRIPT_BODY as APPLY_BODY };

@@ -281,9 +281,8 @@ export declare function defaultsFor(file: unknown): {
         pidFiles: {
             api: string;
             worker: string;
-            rlService: string;
         };
-        commands: Record<("convexAdminKey" | "restart" | "start" | "status" | "stop") | ("startApi" | "startFrontend" | "startWorker" | "stopFrontend"), string>;
+        commands: Record<("convexAdminKey" | "start") | ("startApi" | "startFrontend" | "startWorker" | "stopFrontend"), string>;
         convexUrl: string;
         retired: boolean;
     };

@@ -5,7 +5,8 @@
 import { appEnvironment } from "../../../constructs/jobs/app-environment";
 import { ENV_CONTRACT } from "../../../contracts/env";
 import { LONG_ROUTES, WRITE_ROUTES_BY_SERVICE } from "../../../contracts/http";
-import { servicesOf, vaultRole } from "../../../contracts/identity";
+import { listJobConsulServices } from "../../../contracts/services";
+import { vaultRole } from "../../../contracts/identity";
 import { kvPaths } from "../../../contracts/kv";
 import { SECRETS, getSecretVariablePath } from "../../../contracts/secrets";
 import {
@@ -48,7 +49,7 @@ export function renderContractsPage(env: Environment): string {
     "|---|---|---|---|",
     ...Object.values(JOBS).map(
       (job) =>
-        `| \`${job}\` | ${formatCodeList(servicesOf(job))} | ` +
+        `| \`${job}\` | ${formatCodeList(listJobConsulServices(job))} | ` +
         `${SECRETS.some(({ readers }) => readers.includes(job)) ? `\`${vaultRole(namespace, job)}\`` : ""} | ` +
         `${VOLUME_JOBS.includes(job) ? `\`${hostVolume(job)}\`` : ""} |`,
     ),

@@ -93,7 +93,7 @@ export async function askForSafeguards(
       (text) => parseList(text.replaceAll(/\s+/g, ",")),
     );
     if (!hasAllowlist) await askWhy("exchangeAllowlist");
-    else if ((read("egress.addressServices") ?? read("egress.askedAt")) === undefined) {
+    else if (read("egress.addressServices") === undefined) {
       set("egress.addressServices", ADDRESS_SERVICES);
       note("The allowlist must have the public addresses of legacy and of both app nodes: doctor checks the nodes'.");
     }

@@ -15,6 +15,7 @@ import {
   listStateFiles,
   parseTerraformState,
 } from "./files";
+import { migrateEnvironmentFile } from "./migrate-environment";
 
 /**
  * Writes a recovery kit's files to disk. The environment file may be one of them, so it is loaded lazily: to check that
@@ -37,8 +38,13 @@ export function restoreFiles(
       return [];
     }
   };
-  const files = [...kit.files].flatMap(([path, content]) =>
-    attempt(path, () => ({ path, content, found: compareWithDisk(path, content) })),
+  // A kit lists its environment file directly after the states.
+  const environmentFile = [...kit.files.keys()].find((path) => !isTerraformStatePath(path));
+  const files = [...kit.files].flatMap(([path, stored]) =>
+    attempt(path, () => {
+      const content = path === environmentFile ? migrateEnvironmentFile(path, stored) : stored;
+      return { path, stored, content, found: compareWithDisk(path, content) };
+    }),
   );
   const conflicts = files.flatMap(({ path, found }) => (typeof found === "object" ? `${path}: ${found.differs}` : []));
   if (conflicts.length > 0 && onConflict === "refuse") throw createRecoveryKitConflictError(conflicts);
@@ -47,19 +53,21 @@ export function restoreFiles(
   // Write files outside the working directory last. Their paths must appear in the environment file, which may itself
   // have to be restored first.
   files.sort((a, b) => Number(isAbsolute(a.path)) - Number(isAbsolute(b.path)));
-  const restore = ({ path, content, found }: (typeof files)[number]): string => {
+  const restore = ({ path, stored, content, found }: (typeof files)[number]): string => {
     if (found === "same") return `unchanged  ${path}`;
     if (found !== "absent" && onConflict === "keep") return `kept       ${path}: ${found.differs}`;
     if (isAbsolute(path)) requirePathInEnvironment(path, environment);
     const options = { secret: true, committed: !isTerraformStatePath(path) };
+    const migrated = content === stored ? "" : `; migrated to this release from ${path}.from-kit`;
+    if (migrated) replaceFile(`${path}.from-kit`, stored, { secret: true });
     if (found === "absent") {
       replaceFile(path, content, options);
-      return `written    ${path}`;
+      return `written    ${path}${migrated}`;
     }
     const former = `${path}.before-kit-${stamp}`;
     replaceFile(former, readFileSync(path), { secret: true, exclusive: true });
     replaceFile(path, content, options);
-    return `replaced   ${path} (${found.differs}); the previous file is ${former}`;
+    return `replaced   ${path} (${found.differs}); the previous file is ${former}${migrated}`;
   };
   const lines = files.flatMap((file) => attempt(file.path, () => restore(file)));
   const present = [...kit.files.keys()].filter((path) => !failures.some((failure) => failure.path === path));

@@ -33,8 +33,6 @@ import { declareModes } from "../../command/modes";
 const SHARED_KEYS_BY_NAME = Object.fromEntries(
   CLUSTER_WIDE_KEY_NAMES.map((key) => [formatCaOrGossipKeyCliName(key), key]),
 ) as Readonly<Record<string, ClusterWideKeyName>>;
-/** Deprecated alias of `ca`, still accepted as a command and as an argument of `rotate`. */
-export const DEPRECATED_CA_COMMAND_NAME = "authority";
 const ROTATION_TARGETS = [
   "certificates",
   ...Object.keys(SHARED_KEYS_BY_NAME),
@@ -80,8 +78,6 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
   };
 
   const targets = new Argument("[what...]", "what to rotate").choices(ROTATION_TARGETS);
-  const parseTarget = targets.parseArg!;
-  targets.argParser((name, earlier) => parseTarget(name === DEPRECATED_CA_COMMAND_NAME ? "ca" : name, earlier));
 
   return declareModes(declareExitCodes(new Command("rotate"), { onError: EXIT_CODE.failed }), {
     "<what> --write-only": "writes",

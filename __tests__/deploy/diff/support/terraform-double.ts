@@ -2,7 +2,7 @@
  * A double of `terraform plan` for golden tests. It compares two synthesized stacks, and returns the changes in the
  * format of `terraform show -json`. Arguments are compared literally; references are not resolved.
  */
-import { unescapeTemplates } from "../../../../constructs/nomad/job";
+import { unescapeTemplates } from "../../../../contracts/escaping";
 import type { TerraformJson } from "../../../stacks/support/synthesized";
 
 /** Arguments that force a replacement, for the resource types that the tests change. */

@@ -4,7 +4,8 @@ import { secretPathsFor, buildSecretCatalog } from "../../../../contracts/secret
 import { CLUSTER_PORTS, JOBS, type JobName } from "../../../../contracts/services";
 import { GUARD_CONFIG_PATH } from "../../../../constructs/jobs/guard-proxy";
 import type { JobSpec } from "../../../../constructs/nomad/spec";
-import { hasTailnet, tailnetPolicy, tailnetTags } from "../../../../constructs/tailnet/policy";
+import { hasTailnet, tailnetPolicy } from "../../../../constructs/tailnet/policy";
+import { tailnetTags } from "../../../../constructs/tailnet/tags";
 import { consulServers, legacyHost, vaultServers } from "../../../../constructs/tailnet/selectors";
 import type { Environment } from "../../../../environments/schema";
 import { pluralize } from "../../../command/format";

@@ -1,5 +1,6 @@
 /** Lists the tailnet devices that the platform depends on, and checks each one's address, key expiry and tags. */
-import { deviceName, legacyHasOwnHost } from "../../../../constructs/tailnet/policy";
+import { deviceName } from "../../../../constructs/tailnet/policy";
+import { isLegacyHostSeparateMachine } from "../../../../constructs/tailnet/tags";
 import type { TailnetEnvironment } from "../../../../constructs/tailnet/policy-types";
 import { requiredTags } from "../../../../constructs/tailnet/requirements";
 import type { TailnetDevice } from "../../../systems/tailscale";
@@ -41,7 +42,11 @@ export function listExpectedTailnetDevices(env: TailnetEnvironment): ExpectedDev
     device("consul", "Consul servers", elsewhere),
     device("vault", "Vault servers", vault?.servers ?? []),
     {
-      ...device("legacy", "legacy host", legacyHasOwnHost(env) && !legacy.retired ? [legacy.host.tailnetAddress] : []),
+      ...device(
+        "legacy",
+        "legacy host",
+        isLegacyHostSeparateMachine(env) && !legacy.retired ? [legacy.host.tailnetAddress] : [],
+      ),
       personal: tailnet.legacyIdentity === "user",
     },
   ].filter(({ addresses }) => addresses.length > 0);
