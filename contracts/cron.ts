@@ -8,6 +8,8 @@ interface Field {
   readonly names?: readonly string[];
   /** Nomad's notation for the last day or the nth weekday of a month. */
   readonly relative?: RegExp;
+  /** Whether Nomad extends a range that ends with the first value to the last value. */
+  readonly extendsRange?: boolean;
 }
 
 const MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split(" ");
@@ -22,6 +24,7 @@ const FIELDS: readonly Field[] = [
     min: 0,
     max: 6,
     names: WEEKDAYS,
+    extendsRange: true,
     relative: new RegExp(`^(7|([0-6]|${WEEKDAYS.join("|")})(l|#[1-5]))$`),
   },
 ];
@@ -57,7 +60,7 @@ export function parseCron(expression: string): number[][] {
   return values;
 }
 
-function parseItem(item: string, { name, min, max, names = [], relative }: Field): number[] {
+function parseItem(item: string, { name, min, max, names = [], relative, extendsRange }: Field): number[] {
   if (relative?.test(item)) return [];
   const toNumber = (word = ""): number =>
     /^\d\d?$/.test(word) ? Number(word) : names.includes(word) ? names.indexOf(word) + min : NaN;
@@ -69,6 +72,8 @@ function parseItem(item: string, { name, min, max, names = [], relative }: Field
     throw new RangeError(
       `has "${item}" as its ${name}; use *, a value from ${min} to ${max}, an ascending range, or a step up to /${max}`,
     );
+  if (extendsRange && to && last === min)
+    throw new RangeError(`has "${item}" as its ${name}, which Nomad reads as the whole week; for Sunday alone, use 0`);
   return Array.from({ length: Math.floor((last - first) / stride) + 1 }, (_, index) => first + index * stride);
 }
 

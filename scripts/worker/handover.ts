@@ -3,6 +3,7 @@
  * worker stops, and the new owner's acquires the lease (a Consul lock). This code starts and stops nothing, and Consul
  * holds all state, so a handover can be interrupted and repeated at any time.
  */
+import { setTimeout as pause } from "node:timers/promises";
 import { Duration } from "../../contracts/units";
 import { formatDuration } from "../command/format";
 import {
@@ -329,13 +330,5 @@ async function readFinalStatus(
 
 /** Waits for `time`, or resolves early when the signal is aborted. */
 export function sleepUnlessAborted(time: Duration, signal?: AbortSignal): Promise<void> {
-  return new Promise((done) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      signal?.removeEventListener("abort", end);
-      done();
-    };
-    const timer = setTimeout(end, time.milliseconds);
-    signal?.addEventListener("abort", end, { once: true });
-  });
+  return pause(time.milliseconds, undefined, { signal }).catch(() => undefined);
 }

@@ -64,6 +64,8 @@ describe("the restore's --to option", () => {
 test("--at accepts a timestamp, an age such as '1d2h30m ago', a local time or a date, and refuses future or invalid times", () => {
   expect(parseTimeOrAge("2026-11-26 03:00:00+01:00", NOW)).toEqual(new Date("2026-11-26T02:00:00Z"));
   expect(parseTimeOrAge("1d2h30m ago", NOW)).toEqual(new Date("2026-11-25T09:30:00Z"));
+  expect(parseTimeOrAge("30s", NOW)).toEqual(new Date("2026-11-26T11:59:30Z"));
+  expect(parseTimeOrAge("1m30s", NOW)).toEqual(new Date("2026-11-26T11:58:30Z"));
   expect(parseTimeOrAge("2026-11-20 03:00", NOW)).toEqual(new Date(2026, 10, 20, 3));
   expect(parseTimeOrAge("2026-11-20", NOW)).toEqual(new Date("2026-11-20T00:00:00Z"));
   for (const text of ["", "yesterday", "5", "ago", "999999999999d", "2026-11-26 03:00 EST", ...IMPOSSIBLE])

@@ -54,10 +54,7 @@ function loadGenerator() {
   const cliConfig = process.env.TF_CLI_CONFIG_FILE;
   delete process.env.TF_CLI_CONFIG_FILE;
   try {
-    let require = createRequire(import.meta.url);
-    for (const dependency of ["cdktf-cli", "@cdktf/cli-core"])
-      require = createRequire(require.resolve(`${dependency}/package.json`));
-    return require("@cdktf/provider-generator");
+    return createRequire(import.meta.url)("@cdktf/provider-generator");
   } catch (error) {
     if (error.code !== "MODULE_NOT_FOUND") throw error;
     throw new BindingsError(

@@ -100,8 +100,11 @@ function parseVarintFields(message: Uint8Array): ReadonlyMap<number, bigint> {
   while (at < message.length) {
     const tag = Number(varintAt());
     if ((tag & 7) === 0) fields.set(tag >> 3, varintAt());
-    else if ((tag & 7) === 2) at += Number(varintAt());
-    else break;
+    else if ((tag & 7) === 2) {
+      // Reading the length advances `at`, so it must come first.
+      const length = Number(varintAt());
+      at += length;
+    } else break;
   }
   return fields;
 }

@@ -75,10 +75,10 @@ export function parseRecoveryTime(text: string, now: Date): Date {
  * @throws ProblemError
  */
 export function parseTimeOrAge(text: string, now: Date): Date {
-  const age = /^(?:(\d+)d)?(?:(\d+)h)?(?:(\d+)m)?$/.exec(text.replace(/\s*ago$/, ""))?.slice(1);
+  const age = /^(?:(\d+)d)?(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?$/.exec(text.replace(/\s*ago$/, ""))?.slice(1);
   if (age?.some((part) => part !== undefined)) {
-    const [days, hours, minutes] = age.map((part) => Number(part ?? 0));
-    const moment = new Date(now.getTime() - ((days * 24 + hours) * 60 + minutes) * 60_000);
+    const [days, hours, minutes, seconds] = age.map((part) => Number(part ?? 0));
+    const moment = new Date(now.getTime() - (((days * 24 + hours) * 60 + minutes) * 60 + seconds) * 1_000);
     if (!Number.isNaN(moment.getTime())) return moment;
   }
   const written = parseTimeParts(text);
