@@ -54,6 +54,13 @@ test.each([
   });
 });
 
+test("the shell's variables are not copied into the file, and the next command names the field to rename", () => {
+  const source = WITH_FORMER_FIELDS.replace('start: "a"', "start: process.env.PATH");
+  const { text, load } = restore("gvfx.production.ts", source);
+  expect(text).toBe(source);
+  expect(load).toThrow("nomad.authorityFile: is not a field");
+});
+
 test("a JSON file that lists every field of its release loads", () => {
   const { load } = restore("production.json", JSON.stringify(released[0]));
   expect(load().nomad.caFile).toBe(released[0].nomad.authorityFile);

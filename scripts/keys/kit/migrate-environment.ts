@@ -32,7 +32,8 @@ export function migrateEnvironmentFile(path: string, stored: Buffer): Buffer {
   for (const text of new Set([own, own.replace(FORMER_EXAMPLE_IMPORT, defineFormerExample)])) {
     const settings = tryRun(path, text);
     if (settings === undefined) continue;
-    const migrated = replaceFormerFields(settings);
+    // Writing out such a file's settings would copy the shell's values, and perhaps secrets, into a committed file.
+    const migrated = /\bprocess\.env\b/.test(text) ? settings : replaceFormerFields(settings);
     if (!isDeepStrictEqual(migrated, settings)) return Buffer.from(formatEnvironmentFile(path, migrated));
     return text === original ? stored : Buffer.from(text);
   }
