@@ -1,8 +1,8 @@
 /** Helpers for the tests of an operator's environment: docs/guides/review.md#snapshot-tests. */
 import type { ApiConstraint, ApiJob } from "./constructs/nomad/api";
 import { UNPINNED_IMAGES } from "./contracts/images";
-import { listJobs, synthesizeProject } from "./scripts/build/project-stacks";
-import { toReadableStack } from "./scripts/build/snapshot";
+import { listJobs, synthesizeProject } from "./scripts/deploy/render/project-stacks";
+import { toReadableStack } from "./scripts/deploy/render/readable-stack";
 import type { TerraformJson } from "./scripts/systems/terraform/manifest";
 
 /** The environment variables, besides PATH, that the app needs to start. */

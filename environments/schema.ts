@@ -17,7 +17,7 @@ import type { defaultsFor } from "./schema/defaults";
 import { egressSchema } from "./schema/egress";
 import { dnsLabel, duration, machineName, withExample } from "./schema/fields";
 import { gatewaySchema } from "./schema/gateway";
-import { labSchema } from "./schema/lab";
+import { labSchema } from "../lab/environments/schema";
 import { leaseSchema } from "./schema/lease";
 import { alertsSchema, terraformBackendSchema, cutoverSchema, legacyHostSchema } from "./schema/operations";
 import { patchesSchema, waiversSchema } from "./schema/patches";

@@ -6,7 +6,7 @@ import type { Environment } from "../environments/schema";
 import { runToCompletion } from "./command/exit";
 import { interruptOnClosedOutput } from "./command/interrupt";
 import { refuseMistypedCommandLine } from "./command/mistyped";
-import { addMigrationHooks } from "./migration/hooks";
+import { addMigrationHooks } from "../migration/hooks";
 import { createCoreProgram } from "./program";
 import { unsetExportedNomadReaderToken } from "./systems/operator/shell-exports";
 import { addHookToListPausedTradingRuns } from "./trading/agent";

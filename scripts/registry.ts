@@ -1,12 +1,12 @@
 /** Assembles the complete gvfx CLI from the core, lab, drill, generator and migration commands. */
 import type { Command } from "commander";
-import { docsCommand, generateDocsPages, type DocsPageGenerator } from "./build/docs/command";
-import { renderCommand } from "./build/render";
+import { docsCommand, generateDocsPages, type DocsPageGenerator } from "../lab/docs/command";
+import { renderCommand } from "./deploy/render/command";
 import { requireSourceCheckout } from "./command/invocation";
 import { acceptanceDrillCommands } from "./drill/acceptance/command";
-import { drillCommand } from "./drill/command";
-import { createLabCommand } from "./lab/command";
-import { migrationCliExtension } from "./migration/extension";
+import { drillCommand } from "../lab/drills/command";
+import { createLabCommand } from "../lab/commands/command";
+import { migrationCliExtension } from "../migration/extension";
 import { createCoreProgram, type EnvironmentLoader, type ExtraCommandsByHelpSection } from "./program";
 
 export function renderDocs(program: Command): ReturnType<typeof generateDocsPages> {

@@ -19,7 +19,7 @@ import { AppStack } from "./app";
 import { CutoverStack } from "./cutover";
 import { DataPlaneStack } from "./data-plane";
 import { FoundationStack } from "./foundation";
-import { LabStack } from "./lab";
+import { LabStack } from "../lab/stack";
 
 /** The platform's stacks, in deployment order. Each accepts further resources. */
 export interface PlatformStacks {

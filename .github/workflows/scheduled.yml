@@ -22,7 +22,7 @@ jobs:
       - uses: ./.github/actions/set-up
       - uses: ./.github/actions/test-programs
       - if: matrix.set == 'programs'
-        run: node scripts/lab/images.mjs
+        run: node lab/commands/images.mjs
       # The runner passes the app only to the labs that need it.
       - if: vars.GVFX_APP_REPOSITORY
         run: git clone --depth 1 -- "$GVFX_APP_REPOSITORY" "$RUNNER_TEMP/app"

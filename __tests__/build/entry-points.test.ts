@@ -15,7 +15,7 @@ test("main.ts loads the stacks, and nothing of the CLI", () => {
   expect(files.filter((file) => file.startsWith("scripts/"))).toEqual([]);
 });
 
-test("the gvfx entry point statically imports no drill, build or lab code, and from scripts/migration only hooks.ts", () => {
+test("the gvfx entry point statically imports no drill, build or lab code, and from migration only hooks.ts", () => {
   const options = { bundle: true, metafile: true, write: false, platform: "node", packages: "external" } as const;
   const { inputs } = buildSync({ entryPoints: ["scripts/gvfx.ts"], ...options }).metafile;
   const loaded = new Set(["scripts/gvfx.ts"]);
@@ -23,7 +23,7 @@ test("the gvfx entry point statically imports no drill, build or lab code, and f
     for (const { path, kind } of inputs[file]?.imports ?? []) if (kind !== "dynamic-import") loaded.add(path);
   expect(loaded).toContain("scripts/health/status/command.ts");
   const optional = [...loaded].filter((file) => /^(lab|scripts\/(lab|drill|build|migration))\//.test(file));
-  expect(optional).toEqual(["scripts/migration/hooks.ts"]);
+  expect(optional).toEqual(["migration/hooks.ts"]);
 });
 
 test("the scripts in images/ import no project file from outside that folder", () => {

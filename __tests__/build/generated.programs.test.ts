@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { renderCommand } from "../../scripts/build/render";
+import { renderCommand } from "../../scripts/deploy/render/command";
 import { parsed } from "../command/support/parsed";
 import { expectTranscript } from "../command/support/transcript";
 import { listDeployedJobNames } from "../../contracts/services";

@@ -37,7 +37,7 @@ test("the linter reports each deliberately added import across layers, direct wr
     ["build/a.ts", 'void import("../registry");', "layers"],
     ["drill/a.ts", 'import "../migration/extension";', "layers"],
     ["program.ts", 'import "./migration/extension";', "layers"],
-    ["health/c.ts", 'import "../../constructs/lab/names";', "layers"],
+    ["health/c.ts", 'import "../../lab/constructs/names";', "layers"],
     ["unknown/a.ts", 'import "../command/io";', "layers"],
     ["keys/a.ts", 'import { writeFileSync as save } from "node:fs"; save("a", "");', "whole-files"],
     ["keys/b.ts", 'import fs from "fs"; fs.writeSync(3, "");', "whole-files"],
@@ -61,8 +61,8 @@ test("the linter reports each deliberately added import across layers, direct wr
   );
 }, 120_000);
 
-test("the source still type-checks after scripts/migration/ and its references in registry.ts and gvfx.ts are deleted", () => {
-  rmSync(join(copy, "scripts/migration"), { recursive: true });
+test("the source still type-checks after migration/ and its references in registry.ts and gvfx.ts are deleted", () => {
+  rmSync(join(copy, "migration"), { recursive: true });
   for (const file of ["registry.ts", "gvfx.ts"].map((name) => join(copy, "scripts", name)))
     writeFileSync(file, readFileSync(file, "utf8").replace(/^(?!\/\*).*migration.*\n/gim, ""));
   expect(run("tsc", "--noEmit")).toMatchObject({ stdout: "", status: 0 });

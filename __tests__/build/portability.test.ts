@@ -9,8 +9,8 @@ const READS_LINUX_PATH = /\b(readFile|readdir|readlink|open|stat|mkdtemp)(Sync)?
 /** Files that may use Linux-only paths: each has a fallback on other systems, or measures Linux itself. */
 const ALLOWED = [
   "__tests__/lease/runtime/clock.test.ts",
-  "scripts/build/bench/lease.mjs",
-  "scripts/drill/tick-reader.ts",
+  "lab/bench/lease.mjs",
+  "lab/drills/tick-reader.ts",
   // Uses `ps` on other systems.
   "scripts/procedure/process-identity.ts",
   // Checks first that /proc exists.

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { METRICS_IMAGES, MINIO_FORK_IMAGE, TESTED_TAGS } from "../../contracts/images";
 import { PINNED_VERSIONS } from "../../contracts/versions";
-import { lab } from "../../environments/lab";
+import { lab } from "../../lab/environments/lab";
 
 interface CustomManager {
   readonly managerFilePatterns: readonly string[];
@@ -49,7 +49,7 @@ const providers = Object.values<{ source: string; version: string }>(JSON.parse(
 test.each<[string, unknown[]]>([
   ["contracts/versions.ts", [CONSUL, NOMAD, TAILSCALE]],
   ["contracts/images.ts", [SILO, PROMETHEUS, EXPORTER, RESTIC]],
-  ["environments/lab.ts", [lab.lab!.images.openbao.replace(":", " "), SILO, RESTIC]],
+  ["lab/environments/lab.ts", [lab.lab!.images.openbao.replace(":", " "), SILO, RESTIC]],
   ["lab/node/Dockerfile", [CONSUL, NOMAD]],
   ["lab/tailnet-node/Dockerfile", [TAILSCALE]],
   ["bindings/providers.json", providers.map(({ source, version }) => `${source} ${version}`).sort()],

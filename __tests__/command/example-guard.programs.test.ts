@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Command } from "commander";
 import { production } from "../../environments/example";
-import { hasActionHandler } from "../../scripts/build/docs/reference-commands";
+import { hasActionHandler } from "../../lab/docs/reference-commands";
 import { createProgram } from "../../scripts/registry";
 import { fullSubcommandName } from "../../scripts/command/invocation";
 import { withRealMachines } from "../environments/support/real-machines";

@@ -7,7 +7,7 @@ import { addPostActionHook, declareModes, DryRunOption, listModes } from "../../
 import { isDryRun } from "../../scripts/command/write-guard";
 import { logsAndExecCommands } from "../../scripts/health/logs-and-exec/command";
 import { createPrintUrlsCommand } from "../../scripts/health/open";
-import { createLabCommand } from "../../scripts/lab/command";
+import { createLabCommand } from "../../lab/commands/command";
 import { createProgram } from "../../scripts/registry";
 import { createLeaseCommand } from "../../scripts/worker/command";
 import { environment } from "../jobs/support/example-environment";

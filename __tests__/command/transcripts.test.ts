@@ -2,7 +2,7 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Command } from "commander";
-import { hasActionHandler } from "../../scripts/build/docs/reference-commands";
+import { hasActionHandler } from "../../lab/docs/reference-commands";
 import { createProgram } from "../../scripts/registry";
 import { fullSubcommandName } from "../../scripts/command/invocation";
 import { environment } from "../jobs/support/example-environment";

@@ -43,7 +43,7 @@ beforeAll(() => {
   }
   symlinkSync(join(root, "node_modules"), join(copy, "node_modules"));
   add("contracts/markets.ts", '  ticker: { table: "bingx_tickers", ...CAPTURED },\n', shown("Add a feed"));
-  add("environments/lab.ts", '  name: "lab",\n', MARKETS);
+  add("lab/environments/lab.ts", '  name: "lab",\n', MARKETS);
   add(
     CATALOG,
     "  // API server\n",
@@ -61,7 +61,7 @@ test("a trading pair added as the docs show appears in BINGX_MARKET_DATA_PAIRS, 
   writeFileSync(
     join(copy, "pairs.ts"),
     `import { marketCatalogToEnvVars } from "./contracts/markets";
-    import { lab } from "./environments/lab";
+    import { lab } from "./lab/environments/lab";
     console.log(marketCatalogToEnvVars(lab.markets).BINGX_MARKET_DATA_PAIRS);`,
   );
   const pairs = execFileSync("node_modules/.bin/tsx", ["pairs.ts"], { cwd: copy, encoding: "utf8" }).trim().split(",");

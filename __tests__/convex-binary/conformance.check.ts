@@ -1,4 +1,4 @@
-import { runConformanceChecks } from "../../scripts/data/convex/conformance/run";
+import { runConformanceChecks } from "../../lab/conformance/run";
 import { check, log } from "../e2e/support/sequence";
 import { PlatformBackend } from "./support/platform-backend";
 

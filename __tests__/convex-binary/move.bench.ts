@@ -9,10 +9,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import {
   IMPORT_DISK_BYTES_COEFFICIENTS,
   estimateSecondsOrBytesFromDataSize,
-} from "../../scripts/data/convex/reference-figures";
-import { planSqliteExport, recommendSqliteSettings } from "../../scripts/data/convex/sqlite-export";
-import { APP_TABLES } from "../../scripts/data/dataset/app-tables";
-import { requireLegacyConvexUnchanged } from "../../scripts/migration/data-move/steps/safety-checks";
+} from "../../migration/convex/reference-figures";
+import { planSqliteExport, recommendSqliteSettings } from "../../migration/convex/sqlite-export";
+import { APP_TABLES } from "../../lab/dataset/app-tables";
+import { requireLegacyConvexUnchanged } from "../../migration/data-move/steps/safety-checks";
 import { run } from "../../scripts/systems/run";
 import { formatBytes } from "../../scripts/command/format";
 import { check, log, step } from "../e2e/support/sequence";

@@ -4,7 +4,7 @@
  */
 import { cpSync, existsSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { APP_TABLES } from "../../scripts/data/dataset/app-tables";
+import { APP_TABLES } from "../../lab/dataset/app-tables";
 import { AppSourceCodeReader } from "../../scripts/release/app-source";
 import { createReleaseCommand } from "../../scripts/release/command";
 import { createConvexFunctionOperations } from "../../scripts/release/functions";

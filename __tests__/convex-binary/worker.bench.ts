@@ -10,7 +10,7 @@ import { JOB_BUILDERS } from "../../constructs/jobs/catalog";
 import { UNPINNED_IMAGES } from "../../contracts/images";
 import { marketCatalogToEnvVars } from "../../contracts/markets";
 import { Duration } from "../../contracts/units";
-import { waitForCandleBackfill } from "../../scripts/build/bench/lab-growth/catch-up";
+import { waitForCandleBackfill } from "../../lab/bench/lab-growth/catch-up";
 import { BUN } from "../data/convex/support/double-process";
 import { log, step } from "../e2e/support/sequence";
 import { environment } from "../jobs/support/example-environment";

@@ -20,7 +20,7 @@ import { reviewCommand } from "../../scripts/deploy/review/command";
 import { mergeDiffs } from "../../scripts/deploy/review/merge";
 import { readFilesForRecoveryKit } from "../../scripts/keys/kit/files";
 import { restoreFiles } from "../../scripts/keys/kit/restore-files";
-import { listLabStacks } from "../../scripts/lab/terraform";
+import { listLabStacks } from "../../lab/commands/terraform";
 import type { ProcedureClaim } from "../../scripts/procedure/claim-store";
 import { doesRestoreClaimBlockDeploy } from "../../scripts/procedure/claims";
 import { buildOperatorTerraformEnv } from "../../scripts/systems/operator/variables";

@@ -4,7 +4,7 @@
 import { createServer, type AddressInfo } from "node:net";
 import { tailnetMachines } from "../../constructs/tailnet/parties";
 import { tailnetPolicy } from "../../constructs/tailnet/policy";
-import { drillCommand } from "../../scripts/drill/command";
+import { drillCommand } from "../../lab/drills/command";
 import { loadEnvironment } from "../../environments/load";
 import { planConnectionAttempts, listTailnetPortsToTest } from "../../scripts/drill/access/attempts";
 import { findReachableTargets } from "../../scripts/drill/access/connections";

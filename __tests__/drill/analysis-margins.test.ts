@@ -4,8 +4,8 @@ import {
   computeWorstFailoverTimesAndLimits,
   measureReplacementStartDelays,
   measureTakeoverTimes,
-} from "../../scripts/drill/analysis-margins";
-import type { DrillCaseRun, LeaseStateTransition, WorkerRunningInterval } from "../../scripts/drill/result";
+} from "../../lab/drills/analysis-margins";
+import type { DrillCaseRun, LeaseStateTransition, WorkerRunningInterval } from "../../lab/drills/result";
 import { exampleReport } from "./support/report-example";
 
 const phase = (

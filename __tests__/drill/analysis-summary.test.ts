@@ -4,8 +4,8 @@ import {
   worstAndMedian,
   summarizeCases,
   computeDrillVerdict as verdict,
-} from "../../scripts/drill/analysis-summary";
-import type { DrillReport } from "../../scripts/drill/result";
+} from "../../lab/drills/analysis-summary";
+import type { DrillReport } from "../../lab/drills/result";
 import { exampleReport } from "./support/report-example";
 
 const report = exampleReport({ notRun: [] });

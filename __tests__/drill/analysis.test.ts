@@ -5,7 +5,7 @@ import {
   findWorkerOverlaps,
   findWorkerGaps,
   type RunObservations,
-} from "../../scripts/drill/analysis";
+} from "../../lab/drills/analysis";
 import {
   findGaps,
   longestInterval,
@@ -13,19 +13,19 @@ import {
   totalIntervalLength,
   clipIntervalsToWindow,
   type WorkerInstanceInterval,
-} from "../../scripts/drill/analysis-intervals";
+} from "../../lab/drills/analysis-intervals";
 import {
   parseHeartbeatTicks,
   groupTicksIntoIntervals,
   type WorkerHeartbeatTick,
-} from "../../scripts/drill/analysis-ticks";
+} from "../../lab/drills/analysis-ticks";
 import {
   WORKER_FREEZE_THRESHOLD_MS,
   MAX_TOLERATED_WORKER_STALL_MS,
   HEARTBEAT_TICK_MS,
   type WorkerJobVariant,
   type WorkerRunningInterval,
-} from "../../scripts/drill/result";
+} from "../../lab/drills/result";
 
 /** Ticks of one instance, every 100 ms, the last one included. */
 const ticking = (instance: string, from: number, to: number): WorkerHeartbeatTick[] =>

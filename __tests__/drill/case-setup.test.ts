@@ -3,10 +3,10 @@ import { Duration } from "../../contracts/units";
 import { workerJob } from "../../constructs/jobs/worker";
 import { renderJobJson } from "../../constructs/nomad/render";
 import { loadEnvironment } from "../../environments/load";
-import { setUpCase, type CaseSetupContext } from "../../scripts/drill/case-setup";
-import { hasFakeWallClock, buildLeaselessWorkerJob } from "../../scripts/drill/job-variants";
+import { setUpCase, type CaseSetupContext } from "../../lab/drills/case-setup";
+import { hasFakeWallClock, buildLeaselessWorkerJob } from "../../lab/drills/job-variants";
 import type { RegisteredJob } from "../../scripts/systems/nomad/operator";
-import type { RunningWorker } from "../../scripts/drill/drill-lab";
+import type { RunningWorker } from "../../lab/drills/drill-lab";
 import type { NomadAllocation } from "../../scripts/systems/nomad/client";
 import { environment, unpinned } from "../jobs/support/example-environment";
 

@@ -1,6 +1,6 @@
 /** Checks the table of cases against the drill's requirements. */
-import type { CaseStep } from "../../scripts/drill/case";
-import { DRILL_CASES, findCasesById } from "../../scripts/drill/cases";
+import type { CaseStep } from "../../lab/drills/case";
+import { DRILL_CASES, findCasesById } from "../../lab/drills/cases";
 
 const of = (id: string) => DRILL_CASES.find((it) => it.id === id)!;
 

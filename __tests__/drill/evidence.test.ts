@@ -1,11 +1,11 @@
 /** Parsing a drill's evidence: ticks, connections, orders, ingestion runs, logs and clocks. */
-import { selectWorkerConnections, countOrders, listOrderTimesOfWorkersWithLease } from "../../scripts/drill/exchange";
-import { DrillClock } from "../../scripts/drill/clock";
-import { countDuplicateIngestionRuns } from "../../scripts/drill/database";
-import { findMainProcessId } from "../../scripts/drill/lab-faults";
-import { parseLeaseStateTransitions } from "../../scripts/drill/phases";
-import type { WorkerRunningInterval } from "../../scripts/drill/result";
-import { findWorkerVariantByHeartbeatFile, WorkerHeartbeatStore } from "../../scripts/drill/tick-record";
+import { selectWorkerConnections, countOrders, listOrderTimesOfWorkersWithLease } from "../../lab/drills/exchange";
+import { DrillClock } from "../../lab/drills/clock";
+import { countDuplicateIngestionRuns } from "../../lab/drills/database";
+import { findMainProcessId } from "../../lab/drills/lab-faults";
+import { parseLeaseStateTransitions } from "../../lab/drills/phases";
+import type { WorkerRunningInterval } from "../../lab/drills/result";
+import { findWorkerVariantByHeartbeatFile, WorkerHeartbeatStore } from "../../lab/drills/tick-record";
 import { heartbeatLogFileName } from "../../lab/doubles/backend/jobs/tick-log";
 
 describe("worker heartbeat logs", () => {

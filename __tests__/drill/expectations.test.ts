@@ -1,8 +1,8 @@
 /** Tests that each expectation fails for its own defect only. */
 import { Duration } from "../../contracts/units";
-import type { CaseExpectations } from "../../scripts/drill/case";
-import { evaluateExpectations, type RunMeasurements } from "../../scripts/drill/expectations";
-import type { WorkerUptimeMeasurements } from "../../scripts/drill/result";
+import type { CaseExpectations } from "../../lab/drills/case";
+import { evaluateExpectations, type RunMeasurements } from "../../lab/drills/expectations";
+import type { WorkerUptimeMeasurements } from "../../lab/drills/result";
 import { NO_DUPLICATES } from "./support/scene-double";
 
 const quiet: WorkerUptimeMeasurements = {

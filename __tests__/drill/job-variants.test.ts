@@ -13,7 +13,7 @@ import {
   withCrashingWorker,
   withFakeWallClock,
   withDrillVersionInJobMeta,
-} from "../../scripts/drill/job-variants";
+} from "../../lab/drills/job-variants";
 import type { RegisteredJob } from "../../scripts/systems/nomad/operator";
 import { environment, unpinned } from "../jobs/support/example-environment";
 

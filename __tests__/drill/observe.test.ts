@@ -2,10 +2,10 @@
  * Evidence collection during a run and between runs. Observation continues while one case is cleaned up and the next is
  * arranged.
  */
-import { WorkerOverlapBetweenRunsTracker } from "../../scripts/drill/between-runs";
-import { startDrillCaseRecording, type DrillObservationSources } from "../../scripts/drill/observe";
-import type { DrillCaseEvidence } from "../../scripts/drill/drill-lab";
-import { WorkerHeartbeatStore } from "../../scripts/drill/tick-record";
+import { WorkerOverlapBetweenRunsTracker } from "../../lab/drills/between-runs";
+import { startDrillCaseRecording, type DrillObservationSources } from "../../lab/drills/observe";
+import type { DrillCaseEvidence } from "../../lab/drills/drill-lab";
+import { WorkerHeartbeatStore } from "../../lab/drills/tick-record";
 
 class Sources implements DrillObservationSources {
   now = 100_000;

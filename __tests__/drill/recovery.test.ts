@@ -1,25 +1,25 @@
 /** The recovery drill: what it waits for, when it fails, and that it heals all it breaks. */
 import { Duration } from "../../contracts/units";
 import { AlertSink } from "../../lab/doubles/exchange/alerts";
-import { drillCommand } from "../../scripts/drill/command";
+import { drillCommand } from "../../lab/drills/command";
 import {
   hasRecoveredInTime,
   runFaultRecoveryScenario,
   isUnalertedOutage,
   type LabHealth,
   type RecoveryDrillLabOperations,
-} from "../../scripts/drill/recovery/cell";
-import { measureAlertDelivery, receivedAlertsSchema } from "../../scripts/drill/recovery/paging";
-import { measureApiDowntime } from "../../scripts/drill/recovery/api-downtime";
+} from "../../lab/drills/recovery/cell";
+import { measureAlertDelivery, receivedAlertsSchema } from "../../lab/drills/recovery/paging";
+import { measureApiDowntime } from "../../lab/drills/recovery/api-downtime";
 import {
   listQuickRecoveryScenarios,
   RECOVERY_DRILL_FAULTS,
   OPERATIONS_TO_INTERRUPT_WITH_FAULT,
   sampleFaultRecoveryScenarios,
   findFaultSkipReason,
-} from "../../scripts/drill/recovery/matrix";
-import { findDeployingJobs } from "../../scripts/drill/recovery/lab";
-import type { LoadTestResult } from "../../scripts/lab/load/tally";
+} from "../../lab/drills/recovery/matrix";
+import { findDeployingJobs } from "../../lab/drills/recovery/lab";
+import type { LoadTestResult } from "../../lab/commands/load/tally";
 import { parsed } from "../command/support/parsed";
 import { expectTranscript } from "../command/support/transcript";
 import { double } from "../guardian/support/doubles";

@@ -1,13 +1,13 @@
 import { nonEmpty } from "../support/non-empty";
 import fc from "../support/properties";
-import { estimateTextWidth } from "../../scripts/drill/report/text-width";
+import { estimateTextWidth } from "../../lab/drills/report/text-width";
 import {
   LABEL_OFFSET_PX,
   placeDurationLabels,
   placeEventLabels,
   type SvgTextAnchor,
-} from "../../scripts/drill/report/labels";
-import { MIN_TIMELINE_WIDTH_PX, TimeScale } from "../../scripts/drill/report/scale";
+} from "../../lab/drills/report/labels";
+import { MIN_TIMELINE_WIDTH_PX, TimeScale } from "../../lab/drills/report/scale";
 
 const words = fc.constantFrom(
   "all is well",

@@ -2,8 +2,8 @@
 import { mkdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Browser, Page } from "playwright-core";
-import { renderDrillReportPage } from "../../scripts/drill/report/page";
-import { CHROMIUM_EXECUTABLE, launchChromium } from "../../scripts/build/screenshot/chromium";
+import { renderDrillReportPage } from "../../lab/drills/report/page";
+import { CHROMIUM_EXECUTABLE, launchChromium } from "../../lab/screenshot/chromium";
 import { exampleReport } from "./support/report-example";
 
 const FOLDER = join("dist", "drill-example");

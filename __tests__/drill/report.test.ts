@@ -1,15 +1,15 @@
 import { readFileSync } from "node:fs";
-import { drillTimingMarginsSchema } from "../../scripts/build/docs/worker";
+import { drillTimingMarginsSchema } from "../../lab/docs/worker";
 import { html } from "../../scripts/deploy/preview/page/html";
-import { renderDrillPage, readLastDrillResults } from "../../scripts/build/docs/drill";
-import { verdictTitle } from "../../scripts/drill/report/overview";
-import { summarizeDrillReport, serializeReportSummary, serializeFullReport } from "../../scripts/drill/report/json";
-import { assignTimelineLanes, workerNodeNames } from "../../scripts/drill/report/lanes";
-import { renderDrillSummary } from "../../scripts/drill/report/markdown";
-import { renderDrillReportPage } from "../../scripts/drill/report/page";
-import { timelineHtml } from "../../scripts/drill/report/timeline";
-import { formatDurationMs } from "../../scripts/drill/report/format";
-import type { DrillCaseRun, DrillReport } from "../../scripts/drill/result";
+import { renderDrillPage, readLastDrillResults } from "../../lab/docs/drill";
+import { verdictTitle } from "../../lab/drills/report/overview";
+import { summarizeDrillReport, serializeReportSummary, serializeFullReport } from "../../lab/drills/report/json";
+import { assignTimelineLanes, workerNodeNames } from "../../lab/drills/report/lanes";
+import { renderDrillSummary } from "../../lab/drills/report/markdown";
+import { renderDrillReportPage } from "../../lab/drills/report/page";
+import { timelineHtml } from "../../lab/drills/report/timeline";
+import { formatDurationMs } from "../../lab/drills/report/format";
+import type { DrillCaseRun, DrillReport } from "../../lab/drills/result";
 import { nonEmpty } from "../support/non-empty";
 import { exampleReport } from "./support/report-example";
 

@@ -3,12 +3,12 @@ import {
   updateReportForResumedDrill,
   mayTakeDownNomadLeader,
   removeCaseResultsFromReport,
-} from "../../scripts/drill/resume";
-import { DRILL_CASES, findCasesById } from "../../scripts/drill/cases";
-import { summarizeDrillReport } from "../../scripts/drill/report/json";
-import { renderDrillSummary } from "../../scripts/drill/report/markdown";
-import { renderDrillReportPage } from "../../scripts/drill/report/page";
-import type { DrillReport } from "../../scripts/drill/result";
+} from "../../lab/drills/resume";
+import { DRILL_CASES, findCasesById } from "../../lab/drills/cases";
+import { summarizeDrillReport } from "../../lab/drills/report/json";
+import { renderDrillSummary } from "../../lab/drills/report/markdown";
+import { renderDrillReportPage } from "../../lab/drills/report/page";
+import type { DrillReport } from "../../lab/drills/result";
 import { exampleReport } from "./support/report-example";
 
 const example = exampleReport();

@@ -1,9 +1,9 @@
 /** A case from its arrangement to its verdict, on a double of the lab. */
 import { Duration } from "../../contracts/units";
-import type { DrillCase } from "../../scripts/drill/case";
-import { DRILL_CASES, EXPECT_PLANNED_WORKER_HANDOVER, EXPECT_NODE_LOSS_FAILOVER } from "../../scripts/drill/cases";
-import { hasRunPassed } from "../../scripts/drill/result";
-import { runCase, WORKER_REPLACEMENT_TIMEOUT, RECOVERY_TIMEOUT } from "../../scripts/drill/run-case";
+import type { DrillCase } from "../../lab/drills/case";
+import { DRILL_CASES, EXPECT_PLANNED_WORKER_HANDOVER, EXPECT_NODE_LOSS_FAILOVER } from "../../lab/drills/cases";
+import { hasRunPassed } from "../../lab/drills/result";
+import { runCase, WORKER_REPLACEMENT_TIMEOUT, RECOVERY_TIMEOUT } from "../../lab/drills/run-case";
 import { CommandInterrupted } from "../../scripts/command/errors";
 import { SceneDouble } from "./support/scene-double";
 

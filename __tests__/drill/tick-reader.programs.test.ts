@@ -4,11 +4,11 @@ import { appendFileSync, chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { DrillClock } from "../../scripts/drill/clock";
-import { WorkerHeartbeatReader } from "../../scripts/drill/tick-reader";
-import { WorkerHeartbeatStore } from "../../scripts/drill/tick-record";
+import { DrillClock } from "../../lab/drills/clock";
+import { WorkerHeartbeatReader } from "../../lab/drills/tick-reader";
+import { WorkerHeartbeatStore } from "../../lab/drills/tick-record";
 import { DockerClient } from "../../scripts/systems/docker";
-import type { LabMachineDefinition } from "../../scripts/systems/lab/machines";
+import type { LabMachineDefinition } from "../../lab/systems/machines";
 
 const hasPython = spawnSync("python3", ["--version"], { stdio: "ignore" }).status === 0;
 const describeWithPython = hasPython ? describe : describe.skip;

@@ -1,7 +1,7 @@
 /** Reachability on the lab's tailnet, tested with real connections and packet filters. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { containerAddress } from "../../constructs/lab/names";
+import { containerAddress } from "../../lab/constructs/names";
 import type { NeighbourResult } from "../../scripts/drill/access/neighbour";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/support/terraform";

@@ -10,7 +10,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { kvPaths } from "../../contracts/kv";
 import { JOBS } from "../../contracts/services";
 import { TRADING_AGENT_API_PATH } from "../../runtime/guardian/agent-runs";
-import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
+import { readAppCheckoutSettings } from "../../lab/commands/app-source";
 import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import {

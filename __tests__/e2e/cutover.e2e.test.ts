@@ -11,9 +11,9 @@ import {
   findIngestionOverlaps,
   type IngestionGap,
 } from "../../lab/doubles/backend/ingestion-faults";
-import type { CutoverStatus } from "../../scripts/migration/cutover/format";
-import { listMoveIds, getDataMovesFolder } from "../../scripts/migration/data-move/journal";
-import { formatLoadTestResult } from "../../scripts/lab/load/tally";
+import type { CutoverStatus } from "../../migration/cutover/format";
+import { listMoveIds, getDataMovesFolder } from "../../migration/data-move/journal";
+import { formatLoadTestResult } from "../../lab/commands/load/tally";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { loadMissing } from "./support/sustainable-rate";

@@ -8,10 +8,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { toConvexDatabaseName } from "../../constructs/jobs/postgres";
 import { kvPaths } from "../../contracts/kv";
-import { writeDataset } from "../../scripts/data/dataset/write";
-import { listMoveIds, getDataMovesFolder } from "../../scripts/migration/data-move/journal";
-import type { DataMoveStatusSummary } from "../../scripts/migration/data-move/status";
-import type { SnapshotValidationReport, TableDiff } from "../../scripts/data/snapshot/types";
+import { writeDataset } from "../../lab/dataset/write";
+import { listMoveIds, getDataMovesFolder } from "../../migration/data-move/journal";
+import type { DataMoveStatusSummary } from "../../migration/data-move/status";
+import type { SnapshotValidationReport, TableDiff } from "../../migration/snapshot/types";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { clearHalt, expectHaltAndResume, gvfx } from "./support/lab-cli";
 import {

@@ -4,8 +4,8 @@
  */
 import { join } from "node:path";
 import { run } from "../../scripts/systems/run";
-import { LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
-import { readLabProviderCredentials } from "../../scripts/systems/lab/variables";
+import { LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../lab/commands/terraform";
+import { readLabProviderCredentials } from "../../lab/systems/variables";
 import { STACK_IDS } from "../../contracts/stacks";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { environment, GVFX_LAB, LAB, labMissing } from "./support/lab-fixture";

@@ -6,10 +6,10 @@ import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFil
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ROLLOUT_STATE_DIR } from "../../constructs/cluster/paths";
-import { containerName } from "../../constructs/lab/names";
+import { containerName } from "../../lab/constructs/names";
 import { FORMER_DEFAULT_VERSIONS } from "../../contracts/versions";
 import { request } from "../../scripts/systems/http";
-import { readLabEndpointsAndCredentials } from "../../scripts/systems/lab/credentials";
+import { readLabEndpointsAndCredentials } from "../../lab/systems/credentials";
 import { run } from "../../scripts/systems/run";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import {
@@ -28,7 +28,7 @@ import { check, log, step } from "./support/sequence";
 import { readVerifiedModels, storeModel, type StoredModel } from "./support/stored-models";
 
 const RELEASE = process.env.GVFX_E2E_RELEASE ?? "efbd61ea";
-const ENVIRONMENT_FILE = "environments/lab.ts";
+const ENVIRONMENT_FILE = "lab/environments/lab.ts";
 const LOCK_FILE = ".gvfx/lab/images.lock.json";
 const SECRET = "REPORT_KEY";
 /** A job that shows whether it received its secret, without logging the value. */
@@ -94,9 +94,9 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
     appendFileSync(join(clone, ENVIRONMENT_FILE), `Object.assign(lab.versions, ${JSON.stringify(versions)});\n`);
   /** The jobs start Convex and the RL service by their real commands, which the earlier doubles lack. */
   const replaceStartedDoubles = async () => {
-    await inClone("node scripts/lab/images.mjs convex rl-service", true);
+    await inClone("node lab/commands/images.mjs convex rl-service", true);
     const push = `const env = require("./environments/load").loadEnvironment("lab");
-      new (require("./scripts/lab/registry").LabRegistry)(env, env.lab).distribute(console.log)`;
+      new (require("./lab/commands/registry").LabRegistry)(env, env.lab).distribute(console.log)`;
     await run("npx", ["tsx", "--eval", push], { cwd: clone, env: { GVFX_ENV: "lab", CI: "true" } });
     lock = readFileSync(join(clone, LOCK_FILE), "utf8");
   };

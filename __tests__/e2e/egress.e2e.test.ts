@@ -4,7 +4,7 @@
  */
 import { EGRESS_NETWORK, JOBS } from "../../contracts/services";
 import { loadEnvironment } from "../../environments/load";
-import { LAB_PUBLIC_HOSTNAME } from "../../environments/schema/lab";
+import { LAB_PUBLIC_HOSTNAME } from "../../lab/environments/schema";
 import type { Order } from "../../lab/doubles/exchange/orders";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";

@@ -12,8 +12,8 @@ import { DAY_MS } from "../../contracts/candle-interval";
 import { MARKET_CORRECTIONS_ENV_VARIABLE } from "../../contracts/market-data-report";
 import { JOBS } from "../../contracts/services";
 import { TRADING_AGENT_API_PATH } from "../../runtime/guardian/agent-runs";
-import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
-import { getDataMovesFolder } from "../../scripts/migration/data-move/journal";
+import { readAppCheckoutSettings } from "../../lab/commands/app-source";
+import { getDataMovesFolder } from "../../migration/data-move/journal";
 import { findFaultStatement } from "../market-data/support/fault-guide";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import {

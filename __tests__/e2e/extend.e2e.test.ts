@@ -5,7 +5,7 @@
 import { APP_IMAGE_ROLES } from "../../contracts/images";
 import { JOBS } from "../../contracts/services";
 import { readEnvironmentImageLock } from "../../environments/files";
-import { lab } from "../../environments/lab";
+import { lab } from "../../lab/environments/lab";
 import { connect } from "../../scripts/systems/connect";
 import { run } from "../../scripts/systems/run";
 import { combineFields, HCL_JOB, writeCombinedMain } from "../jobs/support/extension-guide";

@@ -8,13 +8,13 @@ import { cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { production as example } from "../../environments/example";
-import { labWithoutTailnet as labInput } from "../../environments/lab";
+import { labWithoutTailnet as labInput } from "../../lab/environments/lab";
 import { loadEnvironment } from "../../environments/load";
 import type { EnvironmentInput } from "../../environments/schema";
 import { VaultClient } from "../../scripts/systems/vault";
-import { readLabEndpointsAndCredentials, type LabApiEndpoint } from "../../scripts/systems/lab/credentials";
-import { LabRegistry } from "../../scripts/lab/registry";
-import { synthesizeLab } from "../../scripts/lab/terraform";
+import { readLabEndpointsAndCredentials, type LabApiEndpoint } from "../../lab/systems/credentials";
+import { LabRegistry } from "../../lab/commands/registry";
+import { synthesizeLab } from "../../lab/commands/terraform";
 import { run } from "../../scripts/systems/run";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { applyFolder } from "../systems/terraform/support/apply-folder";

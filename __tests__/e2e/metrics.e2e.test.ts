@@ -4,7 +4,7 @@ import { alertRules } from "../../constructs/metrics/rules";
 import { defineDashboard } from "../../constructs/metrics/dashboard";
 import { getBackupNode } from "../../environments/schema";
 import { run } from "../../scripts/systems/run";
-import { findPublishedPortAddress, listLabMachines } from "../../scripts/systems/lab/machines";
+import { findPublishedPortAddress, listLabMachines } from "../../lab/systems/machines";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { requestApp, environment, eventually, GVFX_LAB, gvfxLab, lab, labMissing } from "./support/lab-fixture";
 

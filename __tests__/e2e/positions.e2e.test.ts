@@ -17,7 +17,7 @@ import {
   toExchangeSymbol,
   type PositionComparison,
 } from "../../runtime/shared/position-comparison";
-import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
+import { readAppCheckoutSettings } from "../../lab/commands/app-source";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { awaitStream } from "./support/backups";
 import { awaitHealthy, gvfx, interruptCommands, runCli } from "./support/lab-cli";

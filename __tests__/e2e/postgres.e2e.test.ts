@@ -5,7 +5,7 @@ import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { readEnvironmentImageLock } from "../../environments/files";
 import { getBackupNode } from "../../environments/schema";
-import { rewriteImageRepositoryToLoopback } from "../../scripts/lab/registry";
+import { rewriteImageRepositoryToLoopback } from "../../lab/commands/registry";
 import { DockerClient } from "../../scripts/systems/docker";
 import { postgresVolumeFolder } from "../../scripts/systems/platform-postgres";
 import { describeUnless } from "../systems/terraform/support/terraform";

@@ -4,8 +4,8 @@
  */
 import type { Browser, Page } from "playwright-core";
 import { kvPaths } from "../../contracts/kv";
-import { launchChromium } from "../../scripts/build/screenshot/chromium";
-import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
+import { launchChromium } from "../../lab/screenshot/chromium";
+import { readAppCheckoutSettings } from "../../lab/commands/app-source";
 import { double, type Double } from "../guardian/support/doubles";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { HaltScenario } from "./support/halt-scenario";

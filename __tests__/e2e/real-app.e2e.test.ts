@@ -8,12 +8,12 @@ import { Duration } from "../../contracts/units";
 import { resolveGoldAndCryptoCheckOptions } from "../../scripts/health/acceptance/options";
 import { runAcceptanceChecks } from "../../scripts/health/acceptance/result";
 import { createGoldAndCryptoPageChecks } from "../../scripts/health/acceptance/sections";
-import { readAppCheckoutSettings, listImagesBuiltFromCheckout } from "../../scripts/lab/app-source";
+import { readAppCheckoutSettings, listImagesBuiltFromCheckout } from "../../lab/commands/app-source";
 import { FRONTEND_PROXY_PREFIX } from "../../contracts/http";
 import { connect } from "../../scripts/systems/connect";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
-import { CHROMIUM_EXECUTABLE, launchChromium } from "../../scripts/build/screenshot/chromium";
+import { CHROMIUM_EXECUTABLE, launchChromium } from "../../lab/screenshot/chromium";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import {
   requestConsul,

@@ -3,9 +3,9 @@
  * a lost machine.
  */
 import { Duration } from "../../contracts/units";
-import { runFaultRecoveryScenario, isUnalertedOutage } from "../../scripts/drill/recovery/cell";
-import { openRecoveryLab } from "../../scripts/drill/recovery/lab";
-import { listQuickRecoveryScenarios } from "../../scripts/drill/recovery/matrix";
+import { runFaultRecoveryScenario, isUnalertedOutage } from "../../lab/drills/recovery/cell";
+import { openRecoveryLab } from "../../lab/drills/recovery/lab";
+import { listQuickRecoveryScenarios } from "../../lab/drills/recovery/matrix";
 import { DockerClient } from "../../scripts/systems/docker";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { environment, eventually, gvfxLab, lab, labMissing } from "./support/lab-fixture";

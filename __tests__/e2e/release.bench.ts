@@ -5,9 +5,9 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { FEED_DEFINITIONS } from "../../contracts/markets";
 import { JOBS } from "../../contracts/services";
-import { lab } from "../../environments/lab";
-import { largeEnvironment } from "../../scripts/build/bench/large-environment";
-import { readAppCheckoutSettings } from "../../scripts/lab/app-source";
+import { lab } from "../../lab/environments/lab";
+import { largeEnvironment } from "../../lab/bench/large-environment";
+import { readAppCheckoutSettings } from "../../lab/commands/app-source";
 import { request } from "../../scripts/systems/http";
 import { run } from "../../scripts/systems/run";
 import type { LeaseStatus } from "../../scripts/worker/assess";

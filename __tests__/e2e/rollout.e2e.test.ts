@@ -5,14 +5,14 @@
 import { JOBS } from "../../contracts/services";
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
-import { startLoadTest } from "../../scripts/lab/load/generator";
-import { formatLoadTestResult, type LoadTestResult } from "../../scripts/lab/load/tally";
-import { LabRegistry } from "../../scripts/lab/registry";
+import { startLoadTest } from "../../lab/commands/load/generator";
+import { formatLoadTestResult, type LoadTestResult } from "../../lab/commands/load/tally";
+import { LabRegistry } from "../../lab/commands/registry";
 import { run } from "../../scripts/systems/run";
-import { LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
+import { LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../lab/commands/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { applyFolder } from "../systems/terraform/support/apply-folder";
-import { lab as labInput } from "../../environments/lab";
+import { lab as labInput } from "../../lab/environments/lab";
 import { parseEnvironment } from "../../environments/parse";
 import { synthesize } from "../../synth";
 import { request } from "../../scripts/systems/http";
@@ -130,7 +130,7 @@ describeUnderLoad("a new version of the api, under load", () => {
   }, 360_000);
 
   test("a changed setting of the api is redeployed as one new job version", async () => {
-    // Simulates a one-line edit of environments/lab.ts.
+    // Simulates a one-line edit of lab/environments/lab.ts.
     const edited = parseEnvironment("lab", {
       ...labInput,
       tuning: {
@@ -150,7 +150,7 @@ describeUnderLoad("a new version of the api, under load", () => {
 
 function build(tag: string, args: Readonly<Record<string, string>>) {
   return run(process.execPath, [
-    "scripts/lab/images.mjs",
+    "lab/commands/images.mjs",
     "backend",
     "--tag",
     tag,

@@ -9,7 +9,7 @@ import type { Environment } from "../../environments/schema";
 import { request, Unreachable } from "../../scripts/systems/http";
 import { readStackOutputs } from "../../scripts/systems/terraform/state-outputs";
 import { run } from "../../scripts/systems/run";
-import { listLabStacks, LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../scripts/lab/terraform";
+import { listLabStacks, LAB_SYNTH_OUTPUT_FOLDER, synthesizeLab } from "../../lab/commands/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { applyFolder } from "../systems/terraform/support/apply-folder";
 import { ROTATABLE_SECRETS } from "../../scripts/keys/secrets/rotate";

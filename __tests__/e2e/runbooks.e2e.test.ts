@@ -2,7 +2,7 @@
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { getBackupNode } from "../../environments/schema";
-import { sshCommandForServer } from "../../scripts/build/runbooks/shell";
+import { sshCommandForServer } from "../../lab/docs/runbooks/shell";
 import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { backup } from "./support/backups";

@@ -3,11 +3,11 @@
  * fault.
  */
 import { Duration } from "../../contracts/units";
-import { DRILL_CASES } from "../../scripts/drill/cases";
-import { formatRunOutcome } from "../../scripts/drill/drill";
-import { openDrillLab, type DrillLabSession } from "../../scripts/drill/local-lab";
-import { hasRunPassed, type DrillCaseRun } from "../../scripts/drill/result";
-import { runCase } from "../../scripts/drill/run-case";
+import { DRILL_CASES } from "../../lab/drills/cases";
+import { formatRunOutcome } from "../../lab/drills/drill";
+import { openDrillLab, type DrillLabSession } from "../../lab/drills/local-lab";
+import { hasRunPassed, type DrillCaseRun } from "../../lab/drills/result";
+import { runCase } from "../../lab/drills/run-case";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { environment, eventually, gvfxLab, lab, labMissing } from "./support/lab-fixture";
 

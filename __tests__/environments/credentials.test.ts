@@ -1,9 +1,9 @@
 import { App } from "cdktf";
 import { findCredentialFields, requireNoCredentials } from "../../environments/credentials";
 import { production, staging } from "../../environments/example";
-import { lab } from "../../environments/lab";
-import { labExistingMachines } from "../../environments/lab-existing";
-import { labWithS3 } from "../../environments/lab-s3";
+import { lab } from "../../lab/environments/lab";
+import { labExistingMachines } from "../../lab/environments/lab-existing";
+import { labWithS3 } from "../../lab/environments/lab-s3";
 import { parseEnvironment } from "../../environments/parse";
 import { redactRecognizedSecrets } from "../../scripts/deploy/diff/secrets";
 import { parseEnvironmentForTradingCommands } from "../../scripts/trading/emergency/environment";

@@ -4,7 +4,7 @@ import {
   hasClusterPlaceholders,
 } from "../../environments/placeholders";
 import { production } from "../../environments/example";
-import { lab } from "../../environments/lab";
+import { lab } from "../../lab/environments/lab";
 import { problem } from "../command/support/problem";
 import { withRealMachines } from "./support/real-machines";
 

@@ -2,7 +2,7 @@
 import { copyFileSync, mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { lab } from "../../environments/lab";
+import { lab } from "../../lab/environments/lab";
 import { loadEnvironment, getGvfxEnvValue } from "../../environments/load";
 import type { EnvironmentInput } from "../../environments/schema";
 import { expectRefused } from "./support/refused";

@@ -2,9 +2,9 @@
 import { findAliasPairs, ingestedPairs, resolvePair } from "../../contracts/markets";
 import { buildSecretCatalog } from "../../contracts/secrets";
 import { production } from "../../environments/example";
-import { lab } from "../../environments/lab";
+import { lab } from "../../lab/environments/lab";
 import { parseEnvironment } from "../../environments/parse";
-import { largeEnvironment } from "../../scripts/build/bench/large-environment";
+import { largeEnvironment } from "../../lab/bench/large-environment";
 
 const parseLarge = () => parseEnvironment("large", largeEnvironment(production));
 const isCacheKey = ({ field }: { readonly field: string }): boolean => field === "CACHE_KEY";

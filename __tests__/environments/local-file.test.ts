@@ -48,10 +48,10 @@ test("two local environment files with the same Terraform state folder are refus
   expect(() => loadEnvironment("africa")).toThrow(/backend\.folder/);
 });
 
-test("a local gvfx.lab.ts is refused because environments/lab.ts already defines an environment of that name", () => {
+test("a local gvfx.lab.ts is refused because lab/environments/lab.ts already defines an environment of that name", () => {
   write("lab", "lab");
   expect(() => loadEnvironment("lab")).toThrow(
-    problem("environment-defined-twice", { name: "lab", files: ["gvfx.lab.ts", "environments/lab.ts"] }),
+    problem("environment-defined-twice", { name: "lab", files: ["gvfx.lab.ts", "lab/environments/lab.ts"] }),
   );
 });
 

@@ -1,7 +1,7 @@
 import fc from "../support/properties";
 import { loadEnvironment } from "../../environments/load";
 import { production, staging } from "../../environments/example";
-import { labWithoutTailnet } from "../../environments/lab";
+import { labWithoutTailnet } from "../../lab/environments/lab";
 import { ONLINE_LEARNING } from "../../environments/learning";
 import { EnvironmentError, parseEnvironment } from "../../environments/parse";
 import type { EnvironmentInput } from "../../environments/schema";

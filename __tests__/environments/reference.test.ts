@@ -1,11 +1,11 @@
 import { join } from "node:path";
-import { buildEnvironmentFieldRows } from "../../scripts/build/docs/reference-environment";
+import { buildEnvironmentFieldRows } from "../../lab/docs/reference-environment";
 import {
   findFieldComments,
   joinSortedFieldNames,
   readSchemaComments,
   type SchemaComments,
-} from "../../scripts/build/docs/schema-comments";
+} from "../../lab/docs/schema-comments";
 
 const comments = readSchemaComments(join(__dirname, "..", ".."));
 const rows = buildEnvironmentFieldRows(comments);

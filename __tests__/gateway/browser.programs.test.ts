@@ -13,7 +13,7 @@ import { convexJob } from "../../constructs/jobs/convex";
 import { GUARD_CONFIG_PATH } from "../../constructs/jobs/guard-proxy";
 import { metricsJob } from "../../constructs/metrics/job";
 import type { JobSpec } from "../../constructs/nomad/spec";
-import { CHROMIUM_EXECUTABLE, launchChromium } from "../../scripts/build/screenshot/chromium";
+import { CHROMIUM_EXECUTABLE, launchChromium } from "../../lab/screenshot/chromium";
 import { DoubleProcess, HAS_BUN } from "../data/convex/support/double-process";
 import { environment, pinned } from "../jobs/support/example-environment";
 import { freePorts } from "../jobs/support/nomad-agent";

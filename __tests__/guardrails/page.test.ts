@@ -1,6 +1,6 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { renderGuardrailsPage } from "../../scripts/build/docs/guardrails";
+import { renderGuardrailsPage } from "../../lab/docs/guardrails";
 
 const root = join(__dirname, "..", "..");
 

@@ -7,7 +7,7 @@ import { createServer, type AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { production, staging } from "../../environments/example";
-import { lab } from "../../environments/lab";
+import { lab } from "../../lab/environments/lab";
 import { waitUntil } from "../support/wait";
 
 const ROOT = join(__dirname, "../..");

@@ -6,7 +6,7 @@ import { listEnvironmentWarnings } from "../../environments/warnings";
 import { findSettingsWithMissingFiles } from "../../runtime/app-preload/missing-files";
 import { listChromiumBuildArguments } from "../../scripts/deploy/images/build";
 import { SecretValueSource } from "../../scripts/keys/secrets/value-source";
-import { checkTradingModelsLoadable } from "../../scripts/migration/cutover/adapters/models";
+import { checkTradingModelsLoadable } from "../../migration/cutover/adapters/models";
 import { compareSettings } from "../../scripts/systems/legacy/settings/compare";
 import { problem } from "../command/support/problem";
 import { environment } from "./support/example-environment";

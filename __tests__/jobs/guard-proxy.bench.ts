@@ -30,7 +30,7 @@ for (const [port, list] of Object.entries(times)) {
 }`;
 
 test("5,000 queries directly, and 5,000 through the guard proxy", async () => {
-  execFileSync(process.execPath, ["scripts/lab/images.mjs", "convex"]);
+  execFileSync(process.execPath, ["lab/commands/images.mjs", "convex"]);
   const convex = new TaskContainer(convexJob(environment, pinned), "convex");
   try {
     await convex.start(HAPROXY, "gvfx-lab/convex:lab", { "/convex/run_backend.sh": START });

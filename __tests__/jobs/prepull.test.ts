@@ -11,7 +11,7 @@ import { IMAGE_ROLES, type ImageLock } from "../../contracts/images";
 import { JOB_KEYS } from "../../contracts/services";
 import { parseEnvironment } from "../../environments/parse";
 import { production } from "../../environments/example";
-import { lab } from "../../environments/lab";
+import { lab } from "../../lab/environments/lab";
 import { environment, pinned, unpinned } from "./support/example-environment";
 
 const imagesOf = ({ TaskGroups }: ApiJob): string[] =>

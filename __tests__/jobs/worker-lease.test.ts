@@ -10,7 +10,7 @@ import { renderJob } from "../../constructs/nomad/render";
 import { Duration } from "../../contracts/units";
 import { loadEnvironment } from "../../environments/load";
 import { parseEnvironment } from "../../environments/parse";
-import { lab } from "../../environments/lab";
+import { lab } from "../../lab/environments/lab";
 import { production } from "../../environments/example";
 import type { Environment, EnvironmentInput } from "../../environments/schema";
 import { validateLeaseTimings } from "../../environments/singleton/inequalities";

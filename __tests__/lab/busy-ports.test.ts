@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { createServer, type AddressInfo } from "node:net";
-import { findBusyPorts } from "../../scripts/lab/prerequisites";
+import { findBusyPorts } from "../../lab/commands/prerequisites";
 
 test("a published port is busy if another program listens on it, but not if the running lab does", async () => {
   const server = createServer().listen(0, "127.0.0.1");

@@ -1,4 +1,4 @@
-import { requireNoCrashLoopingContainer } from "../../scripts/lab/crash-loops";
+import { requireNoCrashLoopingContainer } from "../../lab/commands/crash-loops";
 import { run } from "../../scripts/systems/run";
 import { waitUntil } from "../support/wait";
 import { describeWithEngine } from "./frontend/support/double-container";

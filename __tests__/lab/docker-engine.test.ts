@@ -2,8 +2,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { requireSupportedEngine } from "../../scripts/lab/docker-engine";
-import { readDockerContextVariables } from "../../scripts/systems/docker-context";
+import { requireSupportedEngine } from "../../lab/commands/docker-engine";
+import { readDockerContextVariables } from "../../lab/systems/docker-context";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-engine-"));
 writeFileSync(join(folder, "docker"), '#!/bin/sh\nprintenv "DOUBLE_$1"\n', { mode: 0o755 });

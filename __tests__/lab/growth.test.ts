@@ -2,10 +2,10 @@
 import { appendFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { hasFinishedCandleBackfill } from "../../scripts/build/bench/lab-growth/catch-up";
-import { parseMemoryStat } from "../../scripts/build/bench/lab-growth/sampler";
-import { appendSample, readSamples, type DiskAndMemoryUsageSample } from "../../scripts/build/bench/lab-growth/samples";
-import { formatDiskAndMemoryGrowth, summarizeDiskAndMemoryGrowth } from "../../scripts/build/bench/lab-growth/summary";
+import { hasFinishedCandleBackfill } from "../../lab/bench/lab-growth/catch-up";
+import { parseMemoryStat } from "../../lab/bench/lab-growth/sampler";
+import { appendSample, readSamples, type DiskAndMemoryUsageSample } from "../../lab/bench/lab-growth/samples";
+import { formatDiskAndMemoryGrowth, summarizeDiskAndMemoryGrowth } from "../../lab/bench/lab-growth/summary";
 
 const MB = 1e6;
 

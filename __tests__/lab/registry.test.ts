@@ -7,7 +7,7 @@ import { APP_IMAGE_ROLES, IMAGE_ROLES, parseImageLock } from "../../contracts/im
 import { serviceJobs } from "../../constructs/jobs/service";
 import { loadEnvironment } from "../../environments/load";
 import { DockerClient } from "../../scripts/systems/docker";
-import { LabRegistry } from "../../scripts/lab/registry";
+import { LabRegistry } from "../../lab/commands/registry";
 import { withServices } from "../jobs/support/service-examples";
 
 const base = loadEnvironment("lab");

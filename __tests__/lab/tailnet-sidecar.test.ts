@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { sidecarJoinScript } from "../../constructs/lab/membership";
+import { sidecarJoinScript } from "../../lab/constructs/membership";
 import { waitUntil } from "../support/wait";
 
 /** Starts the script with a containerboot that fails `failures` times, and then keeps running. */

@@ -3,7 +3,7 @@ import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync 
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadEnvironment } from "../../environments/load";
-import { LAB_SYNTH_OUTPUT_FOLDER } from "../../scripts/lab/terraform";
+import { LAB_SYNTH_OUTPUT_FOLDER } from "../../lab/commands/terraform";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 
 const folder = mkdtempSync(join(tmpdir(), "gvfx-terraform-"));

@@ -1,15 +1,15 @@
 import { problem } from "../command/support/problem";
 import { SECRETS } from "../../contracts/secrets";
 import { loadEnvironment } from "../../environments/load";
-import { readAppCheckoutSettings, selectLocalImagesToPush } from "../../scripts/lab/app-source";
-import { formatStepTimingsTable } from "../../scripts/lab/command";
-import { rewriteImageRepositoryToLoopback } from "../../scripts/lab/registry";
+import { readAppCheckoutSettings, selectLocalImagesToPush } from "../../lab/commands/app-source";
+import { formatStepTimingsTable } from "../../lab/commands/command";
+import { rewriteImageRepositoryToLoopback } from "../../lab/commands/registry";
 import { run, RunFailed } from "../../scripts/systems/run";
-import { generateLabSecrets } from "../../scripts/lab/secrets";
+import { generateLabSecrets } from "../../lab/commands/secrets";
 import { createLogReporter } from "../../scripts/procedure/reporter";
 import { runProcedure } from "../../scripts/procedure/runner";
 import type { ProcedureStepSequence } from "../../scripts/procedure/step";
-import { formatLabComponentsTable } from "../../scripts/lab/up";
+import { formatLabComponentsTable } from "../../lab/commands/up";
 import { requireLab } from "../../scripts/systems/connect";
 import { environment as production } from "../jobs/support/example-environment";
 

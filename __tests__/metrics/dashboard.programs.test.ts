@@ -4,8 +4,8 @@ import type { AddressInfo } from "node:net";
 import { extname } from "node:path";
 import { dashboardFiles } from "../../constructs/metrics/dashboard-files";
 import { defineDashboard } from "../../constructs/metrics/dashboard";
-import { captureDashboard } from "../../scripts/build/screenshot/capture";
-import { CHROMIUM_EXECUTABLE, launchChromium } from "../../scripts/build/screenshot/chromium";
+import { captureDashboard } from "../../lab/screenshot/capture";
+import { CHROMIUM_EXECUTABLE, launchChromium } from "../../lab/screenshot/chromium";
 import { environment } from "../jobs/support/example-environment";
 import { describeUnless } from "../systems/terraform/support/terraform";
 

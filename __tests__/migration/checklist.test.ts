@@ -4,24 +4,20 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { Command } from "commander";
 import { parseEnvironment } from "../../environments/parse";
-import {
-  formatNextStep,
-  printNextStep,
-  recordChecklistCommandResult,
-} from "../../scripts/migration/checklist/next-step";
+import { formatNextStep, printNextStep, recordChecklistCommandResult } from "../../migration/checklist/next-step";
 import {
   listCutoverWarnings,
   readLocalMigrationProgress,
   readMigrationProgress,
   type MigrationProgress,
-} from "../../scripts/migration/checklist/progress";
+} from "../../migration/checklist/progress";
 import { markWorkComplete } from "../../scripts/command/completion";
 import { listStateFiles } from "../../scripts/keys/kit/files";
 import { ConsulCluster } from "../../scripts/systems/consul/cluster";
 import { put, stateText } from "../keys/kit/support/fixture";
 import { createProgram } from "../../scripts/registry";
-import { loadEnvironmentIfMigrating } from "../../scripts/migration/hooks";
-import { CHECKLIST, type MigrationMilestone } from "../../scripts/migration/checklist/steps";
+import { loadEnvironmentIfMigrating } from "../../migration/hooks";
+import { CHECKLIST, type MigrationMilestone } from "../../migration/checklist/steps";
 import { CHECKLIST_PAGE, readChecklist } from "../build/docs/support/checklist-page";
 import { colocated } from "../environments/support/colocated";
 import { withRealMachines } from "../environments/support/real-machines";

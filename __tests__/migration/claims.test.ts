@@ -1,6 +1,6 @@
 /** Tests which migration steps declare downtime, and which runs leave a claim. Uses the real claims on doubles. */
-import { performMove, undoMove } from "../../scripts/migration/data-move/procedure";
-import { wrapClaimForNestedProcedure } from "../../scripts/migration/downtime";
+import { performMove, undoMove } from "../../migration/data-move/procedure";
+import { wrapClaimForNestedProcedure } from "../../migration/downtime";
 import type { Claim } from "../../scripts/procedure/claims";
 import { claimsIn, MemoryKv } from "../procedure/support/memory-kv";
 import { ClientsDouble as CutoverDouble } from "./cutover/support/clients-double";

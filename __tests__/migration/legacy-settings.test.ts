@@ -6,12 +6,12 @@ import { runInNewContext } from "node:vm";
 import { appEnvironment } from "../../constructs/jobs/app-environment";
 import { APP_SERVICES } from "../../contracts/services";
 import { production as example } from "../../environments/example";
-import { lab, labLegacyOnServer1, labWithEgress, labWithoutTailnet } from "../../environments/lab";
-import { labExistingMachines } from "../../environments/lab-existing";
+import { lab, labLegacyOnServer1, labWithEgress, labWithoutTailnet } from "../../lab/environments/lab";
+import { labExistingMachines } from "../../lab/environments/lab-existing";
 import { parseEnvironment } from "../../environments/parse";
 import type { Environment } from "../../environments/schema";
 import { formatEnvFile, buildLegacyEnvironment } from "../../lab/doubles/legacy/environment";
-import { readLegacySettings } from "../../scripts/migration/legacy-settings";
+import { readLegacySettings } from "../../migration/legacy-settings";
 import { buildLegacyProcessSettings } from "../../scripts/systems/legacy/connect";
 import { createLegacyHostClient } from "../../scripts/systems/legacy/host";
 import {
@@ -194,7 +194,7 @@ describe("the env files of a checkout", () => {
     async (_, input) => {
       const of = parseEnvironment(input.name, input);
       const { tailnetAddress, port } = of.lab!.exchange;
-      // Uses the variables with which constructs/lab/outside.ts starts the container.
+      // Uses the variables with which lab/constructs/outside.ts starts the container.
       const { backend, frontend } = buildLegacyEnvironment(
         {
           LEGACY_ENV_BINGX_BASE_URL: `http://${tailnetAddress}:${port}`,

@@ -1,4 +1,4 @@
-import { findUnwritableConsulKeys } from "../../scripts/migration/key-permissions";
+import { findUnwritableConsulKeys } from "../../migration/key-permissions";
 import { UnexpectedResponse } from "../../scripts/systems/http";
 import { parseProgramNames } from "../../scripts/systems/legacy/readiness";
 

@@ -14,7 +14,7 @@ import { createSafeguardChecks } from "../../scripts/health/doctor/checks/safegu
 import { readFilesForRecoveryKit } from "../../scripts/keys/kit/files";
 import { readSecrets } from "../../scripts/keys/kit/secrets";
 import { saveRecoveryKitDigests } from "../../scripts/keys/kit/status";
-import { findMissingSafeguards, type GuardedProcedure } from "../../scripts/migration/safeguards";
+import { findMissingSafeguards, type GuardedProcedure } from "../../migration/safeguards";
 import type { Connection } from "../../scripts/systems/connection";
 import { SecretAccessDenied, type SecretStore } from "../../scripts/systems/secret-store";
 import { pinned } from "../jobs/support/example-environment";

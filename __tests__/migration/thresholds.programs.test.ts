@@ -9,7 +9,7 @@ import { loadMarketDataSourceStatuses } from "../../lab/doubles/backend/source-s
 import { upsertRows, type BackendStore } from "../../lab/doubles/backend/store";
 import { PostgresTradingStore } from "../../lab/doubles/backend/trading-store";
 import type { SqlExecutor } from "../../lab/doubles/convex/store/sql";
-import { createFreshnessThresholds, describeThresholds } from "../../scripts/systems/app/thresholds";
+import { createFreshnessThresholds, describeThresholds } from "../../migration/systems/thresholds";
 
 const versions = existsSync("/usr/lib/postgresql") ? readdirSync("/usr/lib/postgresql") : [];
 const programs = [

@@ -9,11 +9,11 @@ import { RESTORE_CONSUL_LOCK_ID, runRestore } from "../../scripts/data/restore/p
 import { RESTORED_VOLUMES } from "../../scripts/data/restore/types";
 import { rotateCommand } from "../../scripts/keys/rotation/command";
 import { restartJobs, rotateSecrets } from "../../scripts/keys/secrets/rotate";
-import type { CutoverDirection } from "../../scripts/migration/cutover/ledger-entry";
-import { CUTOVER_CLAIM_ID } from "../../scripts/migration/cutover/half-done";
-import { replayLedger } from "../../scripts/migration/cutover/state";
-import { performMove, undoMove } from "../../scripts/migration/data-move/procedure";
-import { replayJournal } from "../../scripts/migration/data-move/state";
+import type { CutoverDirection } from "../../migration/cutover/ledger-entry";
+import { CUTOVER_CLAIM_ID } from "../../migration/cutover/half-done";
+import { replayLedger } from "../../migration/cutover/state";
+import { performMove, undoMove } from "../../migration/data-move/procedure";
+import { replayJournal } from "../../migration/data-move/state";
 import { acquireDeployClaim, takeClaimOrAskToContinueWithout } from "../../scripts/procedure/open-claims";
 import * as ssh from "../../scripts/systems/ssh";
 import { parsed } from "../command/support/parsed";

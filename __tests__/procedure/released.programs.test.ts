@@ -6,9 +6,9 @@ import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { RESTORED_VOLUMES } from "../../scripts/data/restore/types";
-import { JournalFile } from "../../scripts/migration/data-move/journal";
-import { performMove, undoMove } from "../../scripts/migration/data-move/procedure";
-import { replayJournal } from "../../scripts/migration/data-move/state";
+import { JournalFile } from "../../migration/data-move/journal";
+import { performMove, undoMove } from "../../migration/data-move/procedure";
+import { replayJournal } from "../../migration/data-move/state";
 import { takeClaimOrAskToContinueWithout } from "../../scripts/procedure/open-claims";
 import { twoNodes } from "../data/restore/support/two-nodes";
 import { ClientsDouble as CutoverDouble } from "../migration/cutover/support/clients-double";

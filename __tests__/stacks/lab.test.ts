@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { App, type TerraformStack } from "cdktf";
 import { loadEnvironment } from "../../environments/load";
-import { lab as labInput } from "../../environments/lab";
+import { lab as labInput } from "../../lab/environments/lab";
 import { parseEnvironment } from "../../environments/parse";
 import { UNPINNED_IMAGES } from "../../contracts/images";
 import { declareStacks, synthesizeGuarded } from "../../synth";

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readText } from "../../contracts/text-file";
-import { replaceEnvValues, restoreEnvFileVariables } from "../../scripts/migration/data-move/env-file";
+import { replaceEnvValues, restoreEnvFileVariables } from "../../migration/data-move/env-file";
 import { dotenvVariables, parseDotenv } from "../../scripts/systems/dotenv";
 import { buildLegacyProcessSettings } from "../../scripts/systems/legacy/connect";
 import { createLegacyHostClient } from "../../scripts/systems/legacy/host";

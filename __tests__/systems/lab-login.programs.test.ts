@@ -11,8 +11,8 @@ import { join } from "node:path";
 const root = join(__dirname, "..", "..");
 const WRITER = `
   const { loadEnvironment } = require("./environments/load.ts");
-  const { writeSshLoginFiles } = require("./scripts/systems/lab/ssh-login.ts");
-  const { writeCaCertificateFile } = require("./scripts/systems/lab/variables.ts");
+  const { writeSshLoginFiles } = require("./lab/systems/ssh-login.ts");
+  const { writeCaCertificateFile } = require("./lab/systems/variables.ts");
   const env = loadEnvironment("lab");
   process.chdir(process.argv[1]);
   const write = () => {

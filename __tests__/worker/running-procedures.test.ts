@@ -5,9 +5,9 @@ import {
   type CutoverDirection,
   type LedgerEntryBody,
   type LedgerHead,
-} from "../../scripts/migration/cutover/ledger-entry";
-import { openCutoverLedger } from "../../scripts/migration/cutover/connect";
-import { performInitialWorkerHandover } from "../../scripts/lab/worker-owner";
+} from "../../migration/cutover/ledger-entry";
+import { openCutoverLedger } from "../../migration/cutover/connect";
+import { performInitialWorkerHandover } from "../../lab/commands/worker-owner";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../scripts/worker/lease-access";
 import { connectToProcedureClaimStore } from "../../scripts/procedure/open-claims";
 import { OWNER } from "./support/consul-double";

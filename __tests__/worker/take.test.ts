@@ -2,7 +2,7 @@ import { connect } from "../../scripts/systems/connect";
 import { Duration } from "../../contracts/units";
 import { createWorkerLeaseClients } from "../../scripts/worker/lease-access";
 import type { LeaseStateApi } from "../../scripts/worker/sources";
-import { revokeWorkerOwnership, type RevokeOwnershipOptions } from "../../scripts/worker/revoke-ownership";
+import { revokeWorkerOwnership, type RevokeOwnershipOptions } from "../../migration/cutover/revoke-ownership";
 import { ConsulDouble, OWNER, TOKEN } from "./support/consul-double";
 import { environment as production } from "../jobs/support/example-environment";
 

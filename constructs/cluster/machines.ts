@@ -5,8 +5,8 @@
 import type { ITerraformDependable, TerraformResource } from "cdktf";
 import type { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
-import { labLogin, type LabLogin } from "../lab/login";
-import { labWitness } from "../lab/witness-join";
+import { labLogin, type LabLogin } from "../../lab/constructs/login";
+import { labWitness } from "../../lab/constructs/witness-join";
 import { Tailnet } from "../tailnet";
 import { hasTailnet } from "../tailnet/policy";
 import { clusterNodes, type ClusterNode } from "./node";

@@ -1,5 +1,5 @@
 # A manually provisioned machine: Consul and Nomad at their packages' paths, with the operator's own systemd units.
-# constructs/lab/existing.ts adds each machine's configuration. Without one, an agent does not start.
+# lab/constructs/existing.ts adds each machine's configuration. Without one, an agent does not start.
 FROM docker:29-dind AS docker
 
 FROM gvfx-lab/tailnet-node:lab

@@ -1,5 +1,5 @@
 # Image of a lab machine: server-1, server-2, the witness and, with a different command, the user's device.
-# Run it with the options in constructs/lab/nodes.ts. It is ready when `systemctl is-system-running` exits with 0.
+# Run it with the options in lab/constructs/nodes.ts. It is ready when `systemctl is-system-running` exits with 0.
 FROM hashicorp/nomad:2.1.1 AS nomad
 FROM hashicorp/consul:2.1.1 AS consul
 

@@ -11,8 +11,8 @@ const EXEMPT = {
   "they are the mechanism, or use it on a stream": [
     "contracts/atomic-file.ts",
     "scripts/procedure/json-lines.ts",
-    "scripts/data/dataset/write.ts",
-    "scripts/data/snapshot/reduce.ts",
+    "lab/dataset/write.ts",
+    "migration/snapshot/reduce.ts",
   ],
   "the file or its folder gets its name only when it is complete": [
     "constructs/jobs/runtime-bundle.cjs",
@@ -37,16 +37,16 @@ const EXEMPT = {
     "runtime/worker-lease/non-blocking-writer.ts",
   ],
   "the file is a log, or progress whose reader skips a torn line": [
-    "scripts/systems/convex/upload.ts",
+    "migration/systems/convex-upload.ts",
     "scripts/systems/run.ts",
   ],
   "the files are scratch, or generated for development": [
     "images/build.mjs",
-    "scripts/build/bench/",
+    "lab/bench/",
     "scripts/build/bindings/",
-    "scripts/data/convex/conformance/",
-    "scripts/lab/images.mjs",
-    "scripts/migration/data-move/adapters/app-source.ts",
+    "lab/conformance/",
+    "lab/commands/images.mjs",
+    "migration/data-move/adapters/app-source.ts",
     "scripts/systems/convex/cli.ts",
     "scripts/systems/ssh-stream.ts",
     "scripts/systems/ssh.ts",

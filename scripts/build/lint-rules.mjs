@@ -34,7 +34,7 @@ const LAYERS = [
   "synth",
 ];
 
-/** Matches lab-only code outside scripts/lab, which production code may not import. `LAYERS` covers scripts/lab. */
+/** Matches lab-only code outside lab/commands, which production code may not import. `LAYERS` covers lab/commands. */
 const LAB_CODE = /^(lab|constructs\/lab|stacks\/lab|scripts\/systems\/lab)(\/|\.ts$|$)/;
 const OUTSIDE_CORE = /^(__tests__|scripts\/(lab|drill|build|migration))\//;
 /** The only production modules that may import lab code, because they choose between a lab and real machines. */

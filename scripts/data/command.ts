@@ -2,9 +2,9 @@
 import { Command } from "commander";
 import type { Environment } from "../../environments/schema";
 import { backfillCommands } from "./backfill/command";
-import { convexCommands } from "./convex/command";
+import { convexCommands } from "../../migration/convex/command";
 import { restoreCommands } from "./restore/command";
-import { snapshotCommands } from "./snapshot/command";
+import { snapshotCommands } from "../../migration/snapshot/command";
 
 /**
  * Builds the `gvfx data` command group.

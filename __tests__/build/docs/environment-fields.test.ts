@@ -1,7 +1,7 @@
 /** The environment's reference lists the fields inside records and lists. */
 import { appSchema } from "../../../environments/schema/app";
-import { buildEnvironmentFieldRows } from "../../../scripts/build/docs/reference-environment";
-import { readSchemaComments } from "../../../scripts/build/docs/schema-comments";
+import { buildEnvironmentFieldRows } from "../../../lab/docs/reference-environment";
+import { readSchemaComments } from "../../../lab/docs/schema-comments";
 
 test.each(["jobs", "secrets"] as const)(
   "every field of app.%s has a row with a description in the generated environment reference",

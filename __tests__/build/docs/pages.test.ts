@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { docsCommand } from "../../../scripts/build/docs/command";
+import { docsCommand } from "../../../lab/docs/command";
 import {
   listStackTerraformAddresses,
   FOUNDATION_STACK_DOCS_TABLE_ROWS,
   listComponentTerraformAddresses,
-} from "../../../scripts/build/docs/foundation";
-import { renderHeadlineFigures } from "../../../scripts/build/docs/readme";
+} from "../../../lab/docs/foundation";
+import { renderHeadlineFigures } from "../../../lab/docs/readme";
 import { parsed } from "../../command/support/parsed";
 import { expectTranscript } from "../../command/support/transcript";
 import { synthesizeStacks } from "../../stacks/support/synthesized";

@@ -6,15 +6,15 @@ import { loadEnvironment } from "../../../environments/load";
 import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
 import { LEASE_TIMING_INEQUALITIES } from "../../../environments/singleton/inequalities";
-import { WORKER_SETTING_ROWS } from "../../../scripts/build/docs/worker-settings";
+import { WORKER_SETTING_ROWS } from "../../../lab/docs/worker-settings";
 import {
   readDrillTimingMargins,
   replaceTablesBetweenMarkers,
   renderWorkerPage,
   renderWorkerPageTables,
-} from "../../../scripts/build/docs/worker";
+} from "../../../lab/docs/worker";
 import { environment } from "../../jobs/support/example-environment";
-import { copyPreviousDrillMeasurements } from "../../../scripts/build/docs/drill";
+import { copyPreviousDrillMeasurements } from "../../../lab/docs/drill";
 
 const root = join(__dirname, "..", "..", "..");
 

@@ -5,10 +5,10 @@ import type { Command } from "commander";
 import { JOB_BUILDERS } from "../../../constructs/jobs/catalog";
 import { renderJob } from "../../../constructs/nomad/render";
 import { JOBS, listDeployedJobNames } from "../../../contracts/services";
-import { renderMigrationRunbooks } from "../../../scripts/migration/runbooks";
+import { renderMigrationRunbooks } from "../../../lab/docs/migration/runbooks";
 import { createProgram } from "../../../scripts/registry";
 import { environment as production, pinned } from "../../jobs/support/example-environment";
-import { renderIncidentRunbooks, RUNBOOKS_FOLDER } from "../../../scripts/build/runbooks/pages";
+import { renderIncidentRunbooks, RUNBOOKS_FOLDER } from "../../../lab/docs/runbooks/pages";
 
 const pages = [...renderMigrationRunbooks(production), ...renderIncidentRunbooks(production)];
 const program = createProgram(() => production);

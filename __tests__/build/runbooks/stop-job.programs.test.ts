@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { nomadPolicyText, operatorRules } from "../../../constructs/access/nomad-rules";
-import { stopAndWaitCommand } from "../../../scripts/build/runbooks/shell";
+import { stopAndWaitCommand } from "../../../lab/docs/runbooks/shell";
 import { NomadAgent, waitFor } from "../../jobs/support/nomad-agent";
 import { missingProgram } from "../../keys/secrets/support/dev-servers";
 import { describeUnless } from "../../systems/terraform/support/terraform";

@@ -1,6 +1,6 @@
 /** Walks a command tree, and builds a valid command line for each mode and flag, so that new commands are covered. */
 import type { Argument, Command, Option } from "commander";
-import { hasActionHandler } from "../../../scripts/build/docs/reference-commands";
+import { hasActionHandler } from "../../../lab/docs/reference-commands";
 import { fullSubcommandName } from "../../../scripts/command/invocation";
 import { DryRunOption, listModes, listOwnInputs, listPrerequisites, type Mode } from "../../../scripts/command/modes";
 

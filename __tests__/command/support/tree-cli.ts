@@ -16,7 +16,7 @@ import { loadEnvironment } from "../../../environments/load";
 import { HcpDouble } from "../../../lab/doubles/hcp/server";
 import { declareModes, DryRunOption } from "../../../scripts/command/modes";
 import { RESTORED_VOLUMES } from "../../../scripts/data/restore/types";
-import { addMigrationHooks } from "../../../scripts/migration/hooks";
+import { addMigrationHooks } from "../../../migration/hooks";
 import { createProgram } from "../../../scripts/registry";
 import { createCommandActionFactory } from "../../../scripts/systems/command-context";
 import { request } from "../../../scripts/systems/http";

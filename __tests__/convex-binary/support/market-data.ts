@@ -1,8 +1,8 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { writeDataset } from "../../../scripts/data/dataset/write";
-import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
-import { importSnapshot } from "../../../scripts/systems/convex/import";
+import { writeDataset } from "../../../lab/dataset/write";
+import { validateSnapshot } from "../../../migration/snapshot/validate";
+import { importSnapshot } from "../../../migration/systems/convex-import";
 import type { ConvexInstance } from "../../../scripts/systems/convex/instance";
 
 /** Replaces an instance's data with a generated data set. @param folder for working files */

@@ -1,6 +1,6 @@
 /** The disk space that an import needs, and the backup that follows it. */
-import { findCapacityProblems, estimateImportDiskSpace } from "../../../scripts/data/convex/capacity";
-import { backUpAfterImport } from "../../../scripts/data/convex/import-backup";
+import { findCapacityProblems, estimateImportDiskSpace } from "../../../migration/convex/capacity";
+import { backUpAfterImport } from "../../../migration/convex/import-backup";
 import { StorageDouble } from "./support/storage-double";
 
 const GB = 1e9;

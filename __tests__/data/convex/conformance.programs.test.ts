@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { runConformanceChecks, type ConformanceResult } from "../../../scripts/data/convex/conformance/run";
+import { runConformanceChecks, type ConformanceResult } from "../../../lab/conformance/run";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { problem } from "../../command/support/problem";
 import { DoubleProcess, HAS_BUN } from "./support/double-process";

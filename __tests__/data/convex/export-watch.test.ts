@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
 import { silentProgress } from "../../../scripts/command/progress";
-import { ExportFailureDetector, runExportWithFailureDetection } from "../../../scripts/data/convex/export-watch";
+import { ExportFailureDetector, runExportWithFailureDetection } from "../../../migration/convex/export-watch";
 import { type CliExportOptions, CliFailure } from "../../../scripts/systems/convex/cli";
 import { problem } from "../../command/support/problem";
 

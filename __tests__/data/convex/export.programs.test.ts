@@ -2,7 +2,7 @@
 import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
-import { exportSnapshot } from "../../../scripts/data/convex/export";
+import { exportSnapshot } from "../../../migration/convex/export";
 import { createConvexCli } from "../../../scripts/systems/convex/cli";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { waitUntil } from "../../support/wait";

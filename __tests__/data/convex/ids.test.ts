@@ -1,4 +1,4 @@
-import { encodeDocumentId, STORAGE_TABLE_NUMBER } from "../../../scripts/systems/convex/ids";
+import { encodeDocumentId, STORAGE_TABLE_NUMBER } from "../../../lab/systems/convex-ids";
 
 // Ids from the Convex repository, whose checksums are valid.
 test.each([

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "../../support/properties";
 import { Duration } from "../../../contracts/units";
-import { importSnapshot, type ImportOptions } from "../../../scripts/systems/convex/import";
+import { importSnapshot, type ImportOptions } from "../../../migration/systems/convex-import";
 import { Unreachable } from "../../../scripts/systems/http";
 import { problem } from "../../command/support/problem";
 import { ConvexFake } from "./support/convex-fake";

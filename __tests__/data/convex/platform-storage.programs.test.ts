@@ -14,7 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { STREAMS_FOLDER } from "../../../contracts/backup-stream";
-import { connectToPlatformStorage, type PlatformStorage } from "../../../scripts/data/convex/platform-storage";
+import { connectToPlatformStorage, type PlatformStorage } from "../../../migration/convex/platform-storage";
 import type { Connection } from "../../../scripts/systems/connection";
 import { environment as example } from "../../jobs/support/example-environment";
 import { describeUnless } from "../../systems/terraform/support/terraform";

@@ -1,4 +1,4 @@
-import { closeRunningIngestionRuns, isIngestionRunClosedByImport } from "../../../scripts/data/convex/runs";
+import { closeRunningIngestionRuns, isIngestionRunClosedByImport } from "../../../migration/convex/runs";
 import { ConvexFake } from "./support/convex-fake";
 
 let fake: ConvexFake;

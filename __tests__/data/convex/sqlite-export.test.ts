@@ -1,6 +1,6 @@
-import { estimateDataSize } from "../../../scripts/data/convex/size";
-import { planSqliteExport, requireSafeSqliteTableScan } from "../../../scripts/data/convex/sqlite-export";
-import { estimateTradingHalt, refineDataSizeEstimate } from "../../../scripts/migration/data-move/estimate";
+import { estimateDataSize } from "../../../migration/convex/size";
+import { planSqliteExport, requireSafeSqliteTableScan } from "../../../migration/convex/sqlite-export";
+import { estimateTradingHalt, refineDataSizeEstimate } from "../../../migration/data-move/estimate";
 import { Duration } from "../../../contracts/units";
 import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
 import type { LegacyConvexBackend } from "../../../scripts/systems/legacy/convex-backend";

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
-import { compareSnapshotWithInstance } from "../../../scripts/data/convex/comparison";
-import { formatComparison } from "../../../scripts/data/convex/format-results";
-import { createConvexAdminClient } from "../../../scripts/migration/data-move/adapters/convex-side";
+import { compareSnapshotWithInstance } from "../../../migration/convex/comparison";
+import { formatComparison } from "../../../migration/convex/format-results";
+import { createConvexAdminClient } from "../../../migration/data-move/adapters/convex-side";
 import type { ConvexDocument } from "../../../scripts/systems/convex/values";
 import { ConvexFake } from "./support/convex-fake";
 import { memorySnapshot } from "./support/memory-snapshot";

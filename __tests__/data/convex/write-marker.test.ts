@@ -1,7 +1,7 @@
 /** Write markers, against a server that responds like Convex's `/api/document_deltas`. */
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
-import { createChangeLogCheckpoint, findTablesWrittenSince } from "../../../scripts/data/convex/write-marker";
+import { createChangeLogCheckpoint, findTablesWrittenSince } from "../../../migration/convex/write-marker";
 import type { StoredFile } from "../../../scripts/systems/convex/instance";
 
 /** A timestamp that a float cannot represent. */

@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import fc from "../../support/properties";
-import { APP_TABLES } from "../../../scripts/data/dataset/app-tables";
-import { serializeFloat, serializeValue } from "../../../scripts/data/dataset/notation";
-import { writeDataset } from "../../../scripts/data/dataset/write";
-import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
+import { APP_TABLES } from "../../../lab/dataset/app-tables";
+import { serializeFloat, serializeValue } from "../../../lab/dataset/notation";
+import { writeDataset } from "../../../lab/dataset/write";
+import { validateSnapshot } from "../../../migration/snapshot/validate";
 import { smallDataset, temporary, unzip, linesIn } from "../snapshot/support/zip-files";
 
 test("the same seed and size give the same bytes, and another seed gives different bytes", async () => {

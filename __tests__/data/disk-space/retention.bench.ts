@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { forecastDisk, REFERENCE_WRITE_RATES, type DiskForecast } from "../../../contracts/disk-forecast";
 import { Duration, Size } from "../../../contracts/units";
-import { SeededRandom } from "../../../scripts/data/dataset/random";
+import { SeededRandom } from "../../../lab/dataset/random";
 import type { TableFingerprint } from "../../../scripts/data/restore/verify/fingerprint";
 import { environment } from "../../jobs/support/example-environment";
 import { BackupNode, type RunCost } from "./support/backup-node";

@@ -4,8 +4,8 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
 import { silentProgress } from "../../../scripts/command/progress";
-import { snapshotCommands } from "../../../scripts/data/snapshot/command";
-import type { SnapshotValidationReport } from "../../../scripts/data/snapshot/types";
+import { snapshotCommands } from "../../../migration/snapshot/command";
+import type { SnapshotValidationReport } from "../../../migration/snapshot/types";
 import { linesIn, smallDataset, temporary, unzip, withLines, zip } from "./support/zip-files";
 
 let sound: string;

@@ -1,12 +1,8 @@
 /** Properties: any damage to a snapshot's bytes is found, and the place is named. */
 import { readFileSync, writeFileSync } from "node:fs";
 import fc from "../../support/properties";
-import {
-  SnapshotError,
-  type SnapshotProblem,
-  type SnapshotValidationReport,
-} from "../../../scripts/data/snapshot/types";
-import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
+import { SnapshotError, type SnapshotProblem, type SnapshotValidationReport } from "../../../migration/snapshot/types";
+import { validateSnapshot } from "../../../migration/snapshot/validate";
 import { linesIn, smallDataset, temporary, unzip, withLines, type Files } from "./support/zip-files";
 
 let bytes: Buffer;

@@ -1,7 +1,7 @@
 import fc from "../../support/properties";
 import { silentProgress } from "../../../scripts/command/progress";
-import { diffSnapshots, type DiffOptions } from "../../../scripts/data/snapshot/diff";
-import type { TableDiff } from "../../../scripts/data/snapshot/types";
+import { diffSnapshots, type DiffOptions } from "../../../migration/snapshot/diff";
+import type { TableDiff } from "../../../migration/snapshot/types";
 import { linesIn, smallDataset, unzip, withLines, zip, type Files } from "./support/zip-files";
 
 /** Each run writes and reads archives, which takes seconds on a busy machine. */

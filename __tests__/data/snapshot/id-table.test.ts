@@ -1,6 +1,6 @@
 import fc from "../../support/properties";
-import { DocumentIdHash, DocumentIdHashTable } from "../../../scripts/data/snapshot/id-table";
-import { SeededRandom, randomId } from "../../../scripts/data/dataset/random";
+import { DocumentIdHash, DocumentIdHashTable } from "../../../migration/snapshot/id-table";
+import { SeededRandom, randomId } from "../../../lab/dataset/random";
 
 const fingerprint = new DocumentIdHash();
 function print(id: string): [number, number] {

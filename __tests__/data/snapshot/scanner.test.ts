@@ -1,7 +1,7 @@
 /** Compares the scanner with JSON.parse: it accepts valid JSON, except where Convex's export notation is stricter. */
 import fc from "../../support/properties";
-import { serializeFloat, serializeValue, type DatasetValue } from "../../../scripts/data/dataset/notation";
-import { DocumentScanner } from "../../../scripts/data/snapshot/scanner";
+import { serializeFloat, serializeValue, type DatasetValue } from "../../../lab/dataset/notation";
+import { DocumentScanner } from "../../../migration/snapshot/scanner";
 
 const scanner = new DocumentScanner();
 function scan(line: Buffer | string): boolean {

@@ -2,9 +2,9 @@ import {
   MainThreadLineBlockChecker,
   ThreadPoolLineBlockChecker,
   type LineBlockChecker,
-} from "../../../scripts/data/snapshot/checkers";
-import { MultisetDigest } from "../../../scripts/data/snapshot/digest";
-import { mergeIntAndFloatCounts } from "../../../scripts/data/snapshot/number-kinds";
+} from "../../../migration/snapshot/checkers";
+import { MultisetDigest } from "../../../migration/snapshot/digest";
+import { mergeIntAndFloatCounts } from "../../../migration/snapshot/number-kinds";
 import { problem } from "../../command/support/problem";
 import { smallDataset, unzip } from "./support/zip-files";
 

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
+import { validateSnapshot } from "../../../migration/snapshot/validate";
 import { linesIn, smallDataset, unzip, withLines, zip, type Files } from "./support/zip-files";
 
 let sound: string;

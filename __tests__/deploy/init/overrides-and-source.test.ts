@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { format } from "prettier";
 import { production as example } from "../../../environments/example";
-import { labWithEgress } from "../../../environments/lab";
+import { labWithEgress } from "../../../lab/environments/lab";
 import type { EnvironmentFile } from "../../../environments/schema";
 import { withDefaults } from "../../../environments/with-defaults";
 import { applyOverrides, parseOverride, type EnvironmentFieldOverride } from "../../../scripts/deploy/init/overrides";

@@ -5,7 +5,7 @@ import type { Browser, Page } from "playwright-core";
 import { production } from "../../../environments/example";
 import { renderPreviewPage } from "../../../scripts/deploy/preview/page";
 import { colocated } from "../../environments/support/colocated";
-import { CHROMIUM_EXECUTABLE, launchChromium } from "../../../scripts/build/screenshot/chromium";
+import { CHROMIUM_EXECUTABLE, launchChromium } from "../../../lab/screenshot/chromium";
 import { LONG_NAMES, modelOf } from "./support/platform";
 
 /** Folder in which the screenshots are saved, beside the page. */

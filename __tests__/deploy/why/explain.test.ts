@@ -4,7 +4,7 @@ import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { lab as labInput } from "../../../environments/lab";
+import { lab as labInput } from "../../../lab/environments/lab";
 import { parseEnvironment } from "../../../environments/parse";
 import { findDeadAllocations } from "../../../scripts/systems/nomad/dead-allocations";
 import { findFailedDeployment, parseFailedJobs } from "../../../scripts/systems/nomad/failed-deployments";

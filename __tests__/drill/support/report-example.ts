@@ -1,5 +1,5 @@
 /** A fictitious drill for the tests of its report. None of its figures were measured. */
-import { measureWorkerUptime } from "../../../scripts/drill/analysis";
+import { measureWorkerUptime } from "../../../lab/drills/analysis";
 import type {
   DrillCaseRun,
   ExchangeConnection,
@@ -10,7 +10,7 @@ import type {
   SkippedRun,
   WorkerJobVariant,
   WorkerRunningInterval,
-} from "../../../scripts/drill/result";
+} from "../../../lab/drills/result";
 
 /** The machines' clock at the first fault. */
 const ZERO = 4_211_300;

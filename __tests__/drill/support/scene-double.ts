@@ -1,13 +1,8 @@
 /** A double of a lab whose time passes only during a wait, with one worker that a fault stops for a while. */
 import type { Duration } from "../../../contracts/units";
-import type { CasePreconditions, CaseStep } from "../../../scripts/drill/case";
-import type { DuplicateWorkCounts, WorkerRunningInterval } from "../../../scripts/drill/result";
-import type {
-  DrillCaseEvidence,
-  TimelineEventRecorder,
-  RunningWorker,
-  DrillLab,
-} from "../../../scripts/drill/drill-lab";
+import type { CasePreconditions, CaseStep } from "../../../lab/drills/case";
+import type { DuplicateWorkCounts, WorkerRunningInterval } from "../../../lab/drills/result";
+import type { DrillCaseEvidence, TimelineEventRecorder, RunningWorker, DrillLab } from "../../../lab/drills/drill-lab";
 import { CommandInterrupted } from "../../../scripts/command/errors";
 
 export const NO_DUPLICATES: DuplicateWorkCounts = {

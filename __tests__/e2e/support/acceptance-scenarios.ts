@@ -5,7 +5,7 @@ import type { Route } from "playwright-core";
 import { FRONTEND_PROXY_PREFIX } from "../../../contracts/http";
 import { FEED_NAMES, MARKET_SECTIONS } from "../../../contracts/markets";
 import { JOBS } from "../../../contracts/services";
-import { launchChromium } from "../../../scripts/build/screenshot/chromium";
+import { launchChromium } from "../../../lab/screenshot/chromium";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
 import type { AcceptanceResult } from "../../../scripts/health/acceptance/result";
 import { queryPostgres } from "./exchange-account";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { ZipFile } from "yazl";
 import { NODE_BIN_DIR, PROGRAM_CACHE } from "../../../constructs/cluster/paths";
-import { containerName } from "../../../constructs/lab/names";
+import { containerName } from "../../../lab/constructs/names";
 import { AGENT_PROGRAMS, listUpgradeSteps, PINNED_VERSIONS, type AgentProgram } from "../../../contracts/versions";
 import { run } from "../../../scripts/systems/run";
 import { environment, inMachine, isThere } from "./lab-fixture";

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { readAppCheckoutSettings, type AppCheckoutSettings } from "../../../scripts/lab/app-source";
+import { readAppCheckoutSettings, type AppCheckoutSettings } from "../../../lab/commands/app-source";
 
 export function findMissingAppImages(): string | undefined {
   const source = readAppCheckoutSettings(process.env);

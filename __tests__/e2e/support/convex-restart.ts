@@ -1,8 +1,8 @@
 /** Restarts Convex while the API is under load and rows are written, and measures the outage. */
 import { setTimeout as pause } from "node:timers/promises";
 import { JOBS } from "../../../contracts/services";
-import { startLoadTest } from "../../../scripts/lab/load/generator";
-import { formatLoadTestResult } from "../../../scripts/lab/load/tally";
+import { startLoadTest } from "../../../lab/commands/load/generator";
+import { formatLoadTestResult } from "../../../lab/commands/load/tally";
 import { insertRow, readRows, ROWS_PER_SECOND } from "./convex-writer";
 import { awaitHealthy, RECOVER_WITHIN_S } from "./lab-cli";
 import { apiToken, eventually, inTask } from "./lab-fixture";

@@ -1,6 +1,6 @@
 /** Runs gvfx commands for the tests that follow an operator's procedure, and reads the state of the migration. */
 import { kvPaths } from "../../../contracts/kv";
-import type { CutoverStatus } from "../../../scripts/migration/cutover/format";
+import type { CutoverStatus } from "../../../migration/cutover/format";
 import { run, type RunOptions } from "../../../scripts/systems/run";
 import { requestConsul, environment, eventually, GVFX_LAB, LAB, namespace, onLegacy } from "./lab-fixture";
 import { readRunbook } from "./runbook-parts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { run } from "../../../scripts/systems/run";
 
 const CHECKOUT = process.cwd();
-const ENVIRONMENT_FILE = "environments/lab.ts";
+const ENVIRONMENT_FILE = "lab/environments/lab.ts";
 let clone: string;
 
 /** Makes a clone the working folder of the current `describe` block. */

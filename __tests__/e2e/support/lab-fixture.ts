@@ -9,7 +9,7 @@ import {
   readLabEndpointsAndCredentials,
   type LabApiEndpoint,
   type LabEndpointsAndCredentials,
-} from "../../../scripts/systems/lab/credentials";
+} from "../../../lab/systems/credentials";
 import { request, type HttpResponse } from "../../../scripts/systems/http";
 import { run, type RunResult } from "../../../scripts/systems/run";
 

@@ -3,10 +3,10 @@
  * credentials.
  */
 import { dirname } from "node:path";
-import { containerName } from "../../../constructs/lab/names";
+import { containerName } from "../../../lab/constructs/names";
 import { STACK_IDS } from "../../../contracts/stacks";
-import { readAppCheckoutSettings, selectLocalImagesToPush } from "../../../scripts/lab/app-source";
-import { readHeadscaleApiKey, readLabEndpointsAndCredentials } from "../../../scripts/systems/lab/credentials";
+import { readAppCheckoutSettings, selectLocalImagesToPush } from "../../../lab/commands/app-source";
+import { readHeadscaleApiKey, readLabEndpointsAndCredentials } from "../../../lab/systems/credentials";
 import { run, type RunOptions, type RunResult } from "../../../scripts/systems/run";
 import { Terraform } from "../../../scripts/systems/terraform/terraform";
 import { environment } from "./lab-fixture";

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { kvPaths } from "../../../contracts/kv";
-import { LAB_S3 } from "../../../environments/lab-s3";
+import { LAB_S3 } from "../../../lab/environments/lab-s3";
 import { DockerClient } from "../../../scripts/systems/docker";
 import { awaitStream, backup, type Fingerprint } from "./backups";
 import { requestConsul, eventually, gvfxData, gvfxLab, gvfxLease, lab, LAB, namespace } from "./lab-fixture";

@@ -1,5 +1,5 @@
 /** Checks that this machine can run the tests on the real Convex, which deploy their lab themselves and never skip. */
-import { readAppCheckoutSettings } from "../../../scripts/lab/app-source";
+import { readAppCheckoutSettings } from "../../../lab/commands/app-source";
 import { canHaveTailnet, findMissing } from "./lab-fixture";
 
 export default function setUp(): void {

@@ -4,15 +4,15 @@
  */
 import { readFileSync } from "node:fs";
 import type { Environment } from "../../../environments/schema";
-import { appNodesLostRunbook } from "../../../scripts/build/runbooks/app-nodes-lost";
-import { laptopLostRunbook } from "../../../scripts/build/runbooks/laptop-lost";
-import { nodeLossRunbook } from "../../../scripts/build/runbooks/node-loss";
-import { quorumLossRunbook } from "../../../scripts/build/runbooks/quorum-loss";
-import { listParagraphs, listSteps, type Runbook, type RunbookStep } from "../../../scripts/build/runbooks/runbook";
-import { secretStoreLostRunbook } from "../../../scripts/build/runbooks/secret-store-lost";
-import { totalLossRunbook } from "../../../scripts/build/runbooks/total-loss";
-import { upgradeRunbook } from "../../../scripts/build/runbooks/upgrade";
-import { vaultSealedRunbook } from "../../../scripts/build/runbooks/vault-sealed";
+import { appNodesLostRunbook } from "../../../lab/docs/runbooks/app-nodes-lost";
+import { laptopLostRunbook } from "../../../lab/docs/runbooks/laptop-lost";
+import { nodeLossRunbook } from "../../../lab/docs/runbooks/node-loss";
+import { quorumLossRunbook } from "../../../lab/docs/runbooks/quorum-loss";
+import { listParagraphs, listSteps, type Runbook, type RunbookStep } from "../../../lab/docs/runbooks/runbook";
+import { secretStoreLostRunbook } from "../../../lab/docs/runbooks/secret-store-lost";
+import { totalLossRunbook } from "../../../lab/docs/runbooks/total-loss";
+import { upgradeRunbook } from "../../../lab/docs/runbooks/upgrade";
+import { vaultSealedRunbook } from "../../../lab/docs/runbooks/vault-sealed";
 import { blockCommandsIn, codeBlocksIn, commandsIn, GVFX, pick, readSection, stepsIn } from "./runbook-text";
 
 function readWritten(env: Environment, name: string) {

@@ -1,5 +1,5 @@
 /** Replaces lost machines by the runbook "A node is lost". */
-import { containerName } from "../../../constructs/lab/names";
+import { containerName } from "../../../lab/constructs/names";
 import { BACKUP_STATUS_VARIABLE } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
 import { getBackupNode } from "../../../environments/schema";

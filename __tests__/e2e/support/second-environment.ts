@@ -1,6 +1,6 @@
 /** Deploys other environments from the lab's laptop to production's machines, which must refuse them. */
 import { quoteShellWord } from "../../../contracts/shell";
-import { readLabEndpointsAndCredentials } from "../../../scripts/systems/lab/credentials";
+import { readLabEndpointsAndCredentials } from "../../../lab/systems/credentials";
 import { GVFX } from "./acceptance-scenarios";
 import { environment, inMachine } from "./lab-fixture";
 import { APP_CHECKOUT, onLaptop, type } from "./laptop";

@@ -5,7 +5,7 @@
 import { setTimeout as pause } from "node:timers/promises";
 import { cpus } from "node:os";
 import { Duration } from "../../../contracts/units";
-import { startLoadTest } from "../../../scripts/lab/load/generator";
+import { startLoadTest } from "../../../lab/commands/load/generator";
 import { pollUntil } from "../../../scripts/command/poll";
 import { describeUnless } from "../../systems/terraform/support/terraform";
 import { labMissing } from "./lab-fixture";

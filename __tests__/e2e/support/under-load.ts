@@ -2,9 +2,9 @@
 import { findIngestionGaps, findIngestionOverlaps } from "../../../lab/doubles/backend/ingestion-faults";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import { request } from "../../../scripts/systems/http";
-import { startLoadTest } from "../../../scripts/lab/load/generator";
-import type { LoadTestResult } from "../../../scripts/lab/load/tally";
-import { listLabMachines, filterNomadServers, findPublishedPortAddress } from "../../../scripts/systems/lab/machines";
+import { startLoadTest } from "../../../lab/commands/load/generator";
+import type { LoadTestResult } from "../../../lab/commands/load/tally";
+import { listLabMachines, filterNomadServers, findPublishedPortAddress } from "../../../lab/systems/machines";
 import { carriedRate } from "./sustainable-rate";
 import { access, apiToken, environment, lab, runsSince } from "./lab-fixture";
 

@@ -1,5 +1,5 @@
 /** Records when the real app's worker processes ran. Unlike the worker's double, they write no ticks. */
-import { findOverlaps, type WorkerInstanceInterval } from "../../../scripts/drill/analysis-intervals";
+import { findOverlaps, type WorkerInstanceInterval } from "../../../lab/drills/analysis-intervals";
 import { run } from "../../../scripts/systems/run";
 import { environment, inMachine } from "./lab-fixture";
 

@@ -1,13 +1,13 @@
 /** Records when each worker ran, on Nomad and on the legacy host, from the ticks that the worker's double writes. */
 import { pollUntil } from "../../../scripts/command/poll";
-import { findOverlaps } from "../../../scripts/drill/analysis-intervals";
-import { DrillClock } from "../../../scripts/drill/clock";
-import type { WorkerRunningInterval } from "../../../scripts/drill/result";
-import { parseHeartbeatTicks, groupTicksIntoIntervals } from "../../../scripts/drill/analysis-ticks";
-import { WorkerHeartbeatReader } from "../../../scripts/drill/tick-reader";
-import { WorkerHeartbeatStore } from "../../../scripts/drill/tick-record";
+import { findOverlaps } from "../../../lab/drills/analysis-intervals";
+import { DrillClock } from "../../../lab/drills/clock";
+import type { WorkerRunningInterval } from "../../../lab/drills/result";
+import { parseHeartbeatTicks, groupTicksIntoIntervals } from "../../../lab/drills/analysis-ticks";
+import { WorkerHeartbeatReader } from "../../../lab/drills/tick-reader";
+import { WorkerHeartbeatStore } from "../../../lab/drills/tick-record";
 import { DockerClient } from "../../../scripts/systems/docker";
-import { listLabMachines } from "../../../scripts/systems/lab/machines";
+import { listLabMachines } from "../../../lab/systems/machines";
 import type { CutoverSide } from "../../../scripts/systems/sides";
 import { environment, inMachine, lab, onLegacy } from "./lab-fixture";
 import { REMOVE_WORKER_GUARD } from "./legacy-guard";

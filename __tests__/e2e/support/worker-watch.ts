@@ -5,8 +5,8 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import { setTimeout as pause } from "node:timers/promises";
-import { containerName } from "../../../constructs/lab/names";
-import { findOverlaps } from "../../../scripts/drill/analysis-intervals";
+import { containerName } from "../../../lab/constructs/names";
+import { findOverlaps } from "../../../lab/drills/analysis-intervals";
 import { run } from "../../../scripts/systems/run";
 import type { CutoverSide } from "../../../scripts/systems/sides";
 import { environment, eventually } from "./lab-fixture";

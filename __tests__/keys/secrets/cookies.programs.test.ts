@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "fast-check";
 import type { Browser, Cookie } from "playwright-core";
-import { CHROMIUM_EXECUTABLE, launchChromium } from "../../../scripts/build/screenshot/chromium";
+import { CHROMIUM_EXECUTABLE, launchChromium } from "../../../lab/screenshot/chromium";
 import { convertCookiesFileToJson, findStoredCookiesProblem } from "../../../scripts/keys/secrets/cookies";
 import { SecretValueSource } from "../../../scripts/keys/secrets/value-source";
 import { describeUnless } from "../../systems/terraform/support/terraform";

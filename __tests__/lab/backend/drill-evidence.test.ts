@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { PeriodicOrderPlacer } from "../../../lab/doubles/backend/jobs/periodic-orders";
 import { heartbeatLogFileName, heartbeatLogFolder, HeartbeatTickLog } from "../../../lab/doubles/backend/jobs/tick-log";
 import { readBackendSettings, findBackendEnvVariableErrors } from "../../../lab/doubles/backend/settings";
-import { parseHeartbeatTicks } from "../../../scripts/drill/analysis-ticks";
+import { parseHeartbeatTicks } from "../../../lab/drills/analysis-ticks";
 import { MINIMAL_ENV } from "./support/api-double";
 
 describe("the worker double's heartbeat log", () => {

@@ -1,6 +1,6 @@
 import { Command } from "commander";
 import { declareExitCodes } from "../../../scripts/command/exit-codes";
-import { registerBreakCommand, registerHealCommand } from "../../../scripts/lab/break/command";
+import { registerBreakCommand, registerHealCommand } from "../../../lab/commands/break/command";
 import { parsed } from "../../command/support/parsed";
 import { expectTranscript } from "../../command/support/transcript";
 import { breaker, engine, env, freshLab, activeFaults } from "./support/break-fixture";

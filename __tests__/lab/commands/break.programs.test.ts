@@ -3,10 +3,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
-import { FaultInjector } from "../../../scripts/lab/break/fault-injector";
-import { ActiveFaults } from "../../../scripts/lab/break/active-faults";
+import { FaultInjector } from "../../../lab/commands/break/fault-injector";
+import { ActiveFaults } from "../../../lab/commands/break/active-faults";
 import { DockerClient } from "../../../scripts/systems/docker";
-import type { LabMachineDefinition } from "../../../scripts/systems/lab/machines";
+import type { LabMachineDefinition } from "../../../lab/systems/machines";
 import { request } from "../../../scripts/systems/http";
 import { createWait } from "../../support/wait";
 

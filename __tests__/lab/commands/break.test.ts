@@ -1,13 +1,13 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { Duration } from "../../../contracts/units";
-import { FaultInjector } from "../../../scripts/lab/break/fault-injector";
-import { ActiveFaults } from "../../../scripts/lab/break/active-faults";
+import { FaultInjector } from "../../../lab/commands/break/fault-injector";
+import { ActiveFaults } from "../../../lab/commands/break/active-faults";
 import {
   buildPartitionScript,
   buildBlockNomadPeersScript,
   buildRemoveChainScript,
-} from "../../../scripts/lab/break/network";
-import { resolveFaultTargets } from "../../../scripts/lab/break/targets";
+} from "../../../lab/commands/break/network";
+import { resolveFaultTargets } from "../../../lab/commands/break/targets";
 import { breaker, engine, freshLab, activeFaults, machines, replaceEngine, restarted } from "./support/break-fixture";
 import { EngineDouble } from "./support/engine-double";
 
@@ -249,7 +249,7 @@ describe("network faults", () => {
       output: "",
       stderr: "docker: Error response from daemon: No such image: gvfx-lab/node:lab.",
     });
-    await expect(breaker().break("partition", ["openbao"])).rejects.toThrow("node scripts/lab/images.mjs node");
+    await expect(breaker().break("partition", ["openbao"])).rejects.toThrow("node lab/commands/images.mjs node");
   });
 });
 

@@ -6,16 +6,16 @@ import fc from "../../support/properties";
 import { parsed } from "../../command/support/parsed";
 import { expectTranscript } from "../../command/support/transcript";
 import { loadEnvironment } from "../../../environments/load";
-import { registerLoadCommand } from "../../../scripts/lab/load/command";
+import { registerLoadCommand } from "../../../lab/commands/load/command";
 import { Duration } from "../../../contracts/units";
 import { parseRatio } from "../../../scripts/command/options";
-import { shouldSendWriteRequest, startLoadTest } from "../../../scripts/lab/load/generator";
+import { shouldSendWriteRequest, startLoadTest } from "../../../lab/commands/load/generator";
 import {
   LATE_SEND_THRESHOLD_MS,
   RequestTally,
   formatLoadTestResult,
   type RequestOutcome,
-} from "../../../scripts/lab/load/tally";
+} from "../../../lab/commands/load/tally";
 import { percentile } from "../../../scripts/command/collections";
 import { declareExitCodes } from "../../../scripts/command/exit-codes";
 

@@ -4,17 +4,17 @@ import { parsed } from "../../command/support/parsed";
 import { expectTranscript } from "../../command/support/transcript";
 import { Duration } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
-import type { LoadTestResult } from "../../../scripts/lab/load/tally";
-import { registerOutagesCommand } from "../../../scripts/lab/outages/command";
+import type { LoadTestResult } from "../../../lab/commands/load/tally";
+import { registerOutagesCommand } from "../../../lab/commands/outages/command";
 import {
   formatOutageTable,
   hasOutageTestPassed,
   runOutageTest,
   type OutageTarget,
   type OutageTestOperations,
-} from "../../../scripts/lab/outages/outage";
-import { parseGoDurationMs, findLastTemplateRetryTime } from "../../../scripts/lab/outages/template-retries";
-import type { LabStatus } from "../../../scripts/lab/status/report";
+} from "../../../lab/commands/outages/outage";
+import { parseGoDurationMs, findLastTemplateRetryTime } from "../../../lab/commands/outages/template-retries";
+import type { LabStatus } from "../../../lab/commands/status/report";
 
 const env = loadEnvironment("lab");
 const load: LoadTestResult = {

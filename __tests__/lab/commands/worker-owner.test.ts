@@ -3,7 +3,7 @@ import { loadEnvironment } from "../../../environments/load";
 import { Duration } from "../../../contracts/units";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../../scripts/worker/lease-access";
 import type { CutoverSide } from "../../../scripts/systems/sides";
-import { performInitialWorkerHandover } from "../../../scripts/lab/worker-owner";
+import { performInitialWorkerHandover } from "../../../lab/commands/worker-owner";
 import { problem } from "../../command/support/problem";
 import { ConsulDouble, OWNER, TOKEN } from "../../worker/support/consul-double";
 import { environment } from "../../jobs/support/example-environment";

@@ -1,9 +1,9 @@
 import { App, TerraformStack } from "cdktf";
-import { LabMachine } from "../../../constructs/lab/machine";
-import type { LabSsh } from "../../../constructs/lab/nodes";
-import { legacyMachine } from "../../../constructs/lab/outside";
+import { LabMachine } from "../../../lab/constructs/machine";
+import type { LabSsh } from "../../../lab/constructs/nodes";
+import { legacyMachine } from "../../../lab/constructs/outside";
 import { loadEnvironment } from "../../../environments/load";
-import { listLabMachines } from "../../../scripts/systems/lab/machines";
+import { listLabMachines } from "../../../lab/systems/machines";
 
 const made = { image: "gvfx-lab/legacy:lab", login: { filesOf: () => [] } as unknown as LabSsh };
 

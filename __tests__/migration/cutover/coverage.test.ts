@@ -4,11 +4,11 @@ import { Duration } from "../../../contracts/units";
 import { failedOutcome, passedOutcome } from "../../../scripts/command/outcome";
 import type { MarketDataReader } from "../../../scripts/data/backfill/market-data";
 import { measureCoverage } from "../../../scripts/data/backfill/measure";
-import { retrySmokeChecksWhileFeedsStale } from "../../../scripts/migration/cutover/adapters/acceptance";
+import { retrySmokeChecksWhileFeedsStale } from "../../../migration/cutover/adapters/acceptance";
 import {
   checkPreHandoverMarketDataCoverage,
   checkCandleAndFundingCoverage,
-} from "../../../scripts/migration/cutover/adapters/coverage";
+} from "../../../migration/cutover/adapters/coverage";
 import { environment } from "../../jobs/support/example-environment";
 import { ClientsDouble } from "./support/clients-double";
 import { MemoryLedger } from "./support/memory-ledger";

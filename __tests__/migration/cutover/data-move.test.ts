@@ -2,15 +2,11 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import {
-  undoDataMove,
-  toDataMoveStatus,
-  isSnapshotIntact,
-} from "../../../scripts/migration/cutover/adapters/data-move";
-import { JournalFile } from "../../../scripts/migration/data-move/journal";
-import { listStoredDataMoves } from "../../../scripts/migration/data-move/stored-moves";
-import { performMove } from "../../../scripts/migration/data-move/procedure";
-import type { SnapshotValidationReport } from "../../../scripts/data/snapshot/types";
+import { undoDataMove, toDataMoveStatus, isSnapshotIntact } from "../../../migration/cutover/adapters/data-move";
+import { JournalFile } from "../../../migration/data-move/journal";
+import { listStoredDataMoves } from "../../../migration/data-move/stored-moves";
+import { performMove } from "../../../migration/data-move/procedure";
+import type { SnapshotValidationReport } from "../../../migration/snapshot/types";
 import { options } from "../data-move/support/run-move";
 import { ClientsDouble } from "../data-move/support/clients-double";
 

@@ -1,6 +1,6 @@
 /** Tests the ledger's hash chain, which reveals removed, changed and inserted entries. */
 import fc from "../../support/properties";
-import { parseAndVerifyLedgerEntries, hashJson } from "../../../scripts/migration/cutover/ledger-entry";
+import { parseAndVerifyLedgerEntries, hashJson } from "../../../migration/cutover/ledger-entry";
 import { problem } from "../../command/support/problem";
 import { run, Clients } from "./support/small-cutover";
 import { MemoryLedger } from "./support/memory-ledger";

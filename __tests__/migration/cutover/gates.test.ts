@@ -1,6 +1,6 @@
 /** Gates stop the cutover, and after any kill the same command reaches the same end state. */
-import { runCutover } from "../../../scripts/migration/cutover/procedure";
-import { planCutover } from "../../../scripts/migration/cutover/planner";
+import { runCutover } from "../../../migration/cutover/procedure";
+import { planCutover } from "../../../migration/cutover/planner";
 import { FORWARD, inputs, planOf, ROLL_BACK, run, STEPS, Clients } from "./support/small-cutover";
 import { MemoryLedger } from "./support/memory-ledger";
 

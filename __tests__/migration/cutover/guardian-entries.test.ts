@@ -1,7 +1,7 @@
 /** Entries that the guardian's own program wrote, read back through a double of Nomad. */
 import { GUARDIAN_LEDGER_PATH_PREFIX } from "../../../contracts/variables";
 import { NomadVariablesClient } from "../../../scripts/systems/nomad/variables";
-import { readGuardianLedgerEntries } from "../../../scripts/migration/cutover/adapters/guardian-entries";
+import { readGuardianLedgerEntries } from "../../../migration/cutover/adapters/guardian-entries";
 import { CutoverLedgerWriter } from "../../../runtime/guardian/ledger";
 import { NomadDouble } from "./support/nomad-double";
 

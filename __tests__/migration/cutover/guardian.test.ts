@@ -8,8 +8,8 @@ import {
   parseGuardianLedgerEntry,
   computeRollbackTriggerStatus,
   judgeRollbackTriggers,
-} from "../../../scripts/migration/cutover/guardian";
-import type { GuardianLedgerEntry } from "../../../scripts/migration/cutover/guardian-entry";
+} from "../../../migration/cutover/guardian";
+import type { GuardianLedgerEntry } from "../../../migration/cutover/guardian-entry";
 
 const TRIGGERS = ["duplicateIngestionRuns", "apiErrorRatio"];
 const SILENT = Duration.minutes(15);

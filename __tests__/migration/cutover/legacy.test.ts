@@ -1,6 +1,6 @@
 /** Tests how a cutover controls the legacy host's processes. An in-memory host interprets the scripts. */
 import { Duration } from "../../../contracts/units";
-import { createLegacyProcessControl } from "../../../scripts/migration/cutover/adapters/legacy";
+import { createLegacyProcessControl } from "../../../migration/cutover/adapters/legacy";
 
 const b64 = (text: string) => Buffer.from(text).toString("base64");
 const WORKER = "bun run src/jobs/worker.ts";

@@ -1,6 +1,6 @@
 import { loadEnvironment } from "../../../environments/load";
-import { listExchangeHosts } from "../../../scripts/migration/cutover/adapters/exchange";
-import { listWorkerProcessesOnMachines } from "../../../scripts/migration/cutover/adapters/machines";
+import { listExchangeHosts } from "../../../migration/cutover/adapters/exchange";
+import { listWorkerProcessesOnMachines } from "../../../migration/cutover/adapters/machines";
 
 const healthy = (name: string, lines: readonly string[]) => ({ name, run: () => Promise.resolve(lines) });
 

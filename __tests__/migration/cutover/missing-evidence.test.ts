@@ -10,12 +10,12 @@ import { combineCheckResults } from "../../../scripts/health/acceptance/result";
 import {
   checkPreHandoverMarketDataCoverage,
   checkCandleAndFundingCoverage,
-} from "../../../scripts/migration/cutover/adapters/coverage";
-import { undoDataMove } from "../../../scripts/migration/cutover/adapters/data-move";
-import { createLegacyProcessControl } from "../../../scripts/migration/cutover/adapters/legacy";
-import { listWorkerProcessesOnMachines } from "../../../scripts/migration/cutover/adapters/machines";
+} from "../../../migration/cutover/adapters/coverage";
+import { undoDataMove } from "../../../migration/cutover/adapters/data-move";
+import { createLegacyProcessControl } from "../../../migration/cutover/adapters/legacy";
+import { listWorkerProcessesOnMachines } from "../../../migration/cutover/adapters/machines";
 import { buildCheckUrlScript } from "../../../scripts/systems/legacy/scripts";
-import { createFreshnessThresholds } from "../../../scripts/systems/app/thresholds";
+import { createFreshnessThresholds } from "../../../migration/systems/thresholds";
 import { createWorkerGuard } from "../../../scripts/systems/legacy/worker-guard";
 import { ClientsDouble } from "./support/clients-double";
 import { MemoryLedger } from "./support/memory-ledger";

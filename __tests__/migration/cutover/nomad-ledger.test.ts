@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { install, type Clock } from "@sinonjs/fake-timers";
 import { CUTOVER_LEDGER_PATH_PREFIX } from "../../../contracts/variables";
 import { NomadVariablesClient } from "../../../scripts/systems/nomad/variables";
-import { EMPTY_LEDGER_HEAD } from "../../../scripts/migration/cutover/ledger-entry";
-import { NomadVariableLedger } from "../../../scripts/migration/cutover/nomad-ledger";
+import { EMPTY_LEDGER_HEAD } from "../../../migration/cutover/ledger-entry";
+import { NomadVariableLedger } from "../../../migration/cutover/nomad-ledger";
 import { ledgerTests } from "./support/ledger-suite";
 import { NomadDouble } from "./support/nomad-double";
 

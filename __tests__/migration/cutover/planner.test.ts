@@ -1,6 +1,6 @@
 /** Tests the planner on every transition between no plan, a cutover and a rollback, finished or not. */
-import type { LedgerEntry } from "../../../scripts/migration/cutover/ledger-entry";
-import { planCutover, type PlanResult } from "../../../scripts/migration/cutover/planner";
+import type { LedgerEntry } from "../../../migration/cutover/ledger-entry";
+import { planCutover, type PlanResult } from "../../../migration/cutover/planner";
 import { inputs, planOf, run, Clients } from "./support/small-cutover";
 import { MemoryLedger } from "./support/memory-ledger";
 

@@ -6,7 +6,7 @@ import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadEnvironment } from "../../../environments/load";
-import { createStackChangeDetector } from "../../../scripts/migration/cutover/adapters/plans";
+import { createStackChangeDetector } from "../../../migration/cutover/adapters/plans";
 
 const home = process.cwd();
 let folder: string;

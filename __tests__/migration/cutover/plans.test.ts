@@ -1,4 +1,4 @@
-import { checkStacksForChanges } from "../../../scripts/migration/cutover/adapters/plans";
+import { checkStacksForChanges } from "../../../migration/cutover/adapters/plans";
 import { RunFailed } from "../../../scripts/systems/run";
 
 const signal = new AbortController().signal;

@@ -1,8 +1,8 @@
 import { NomadApi } from "../../../scripts/systems/nomad/api";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
-import { runPreflightChecks, type PreflightOptions } from "../../../scripts/migration/cutover/adapters/preflight";
-import type { LegacyWorkerStatus } from "../../../scripts/migration/cutover/clients";
+import { runPreflightChecks, type PreflightOptions } from "../../../migration/cutover/adapters/preflight";
+import type { LegacyWorkerStatus } from "../../../migration/cutover/clients";
 import { NODE } from "../../systems/support/nomad-doubles";
 
 const READY = ["server-1", "server-2"].map((Name) => ({ ...NODE, Name }));

@@ -1,5 +1,5 @@
 import { SERVED_BY_HEADER } from "../../../constructs/gateway/haproxy";
-import { countLegacyAndNomadResponses } from "../../../scripts/migration/cutover/adapters/traffic";
+import { countLegacyAndNomadResponses } from "../../../migration/cutover/adapters/traffic";
 import { createServer, type AddressInfo, type Server } from "node:net";
 
 /** Starts a gateway double that answers each request with the next of the given responses. */

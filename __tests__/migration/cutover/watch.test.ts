@@ -4,12 +4,12 @@
 import { MAX_WORKER_DOWNTIME } from "../../../contracts/singleton";
 import { Duration } from "../../../contracts/units";
 import { smokeChecks, type SmokeOptions } from "../../../scripts/health/acceptance/smoke";
-import type { GuardianLedgerEntry } from "../../../scripts/migration/cutover/guardian-entry";
+import type { GuardianLedgerEntry } from "../../../migration/cutover/guardian-entry";
 import {
   WORKER_DOWNTIME_BUDGET,
   computePostCutoverMonitoringProgress,
-} from "../../../scripts/migration/cutover/watch-progress";
-import { FRESH_DATA_CHECK_IDS } from "../../../scripts/migration/cutover/adapters/acceptance";
+} from "../../../migration/cutover/watch-progress";
+import { FRESH_DATA_CHECK_IDS } from "../../../migration/cutover/adapters/acceptance";
 import { reportAt } from "../../health/acceptance/support/worker-report";
 import { ClientsDouble } from "./support/clients-double";
 import { Operator } from "./support/operator";

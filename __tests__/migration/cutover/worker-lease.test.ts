@@ -1,8 +1,8 @@
 /** Tests how a cutover uses the lease, on the same Consul double as the lease commands' tests. */
 import { connect } from "../../../scripts/systems/connect";
-import { createCutoverLeaseClient } from "../../../scripts/migration/cutover/adapters/worker-lease";
+import { createCutoverLeaseClient } from "../../../migration/cutover/adapters/worker-lease";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../../scripts/worker/lease-access";
-import type { CutoverLeaseClient } from "../../../scripts/migration/cutover/clients";
+import type { CutoverLeaseClient } from "../../../migration/cutover/clients";
 import { CommandInterrupted } from "../../../scripts/command/errors";
 import { ConsulDouble, OWNER, TOKEN } from "../../worker/support/consul-double";
 import { environment as production } from "../../jobs/support/example-environment";

@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type AddressInfo, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { parseWorkerList, buildListWorkersScript } from "../../../scripts/migration/cutover/adapters/worker-list";
+import { parseWorkerList, buildListWorkersScript } from "../../../migration/cutover/adapters/worker-list";
 import { MACOS_PATH } from "../support/macos-tools";
 
 describe("on this machine", () => {

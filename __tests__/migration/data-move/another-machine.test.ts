@@ -2,8 +2,8 @@
  * Tests moves of one environment from several machines, each with its own journal, and changes made while a move is
  * suspended.
  */
-import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
-import { replayJournal } from "../../../scripts/migration/data-move/state";
+import { performMove, undoMove } from "../../../migration/data-move/procedure";
+import { replayJournal } from "../../../migration/data-move/state";
 import { MemoryJournal, options } from "./support/run-move";
 import { ClientsDouble } from "./support/clients-double";
 import { moved, Operator } from "./support/operator";

@@ -2,9 +2,9 @@
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { kvPaths } from "../../../contracts/kv";
-import { createTradingHaltAnnouncer } from "../../../scripts/migration/data-move/adapters/announce";
+import { createTradingHaltAnnouncer } from "../../../migration/data-move/adapters/announce";
 import { createLegacyApiClient, TradingDatabaseUnavailable } from "../../../scripts/systems/app/trading";
-import { createDataMoveConsulClient } from "../../../scripts/migration/data-move/adapters/keys";
+import { createDataMoveConsulClient } from "../../../migration/data-move/adapters/keys";
 import { problem } from "../../command/support/problem";
 
 interface Heard {

@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { resolveConvexFunctionsSourceCode } from "../../../scripts/migration/data-move/adapters/app-source";
+import { resolveConvexFunctionsSourceCode } from "../../../migration/data-move/adapters/app-source";
 import { problem } from "../../command/support/problem";
 
 let folder: string;

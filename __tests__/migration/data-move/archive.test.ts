@@ -5,12 +5,12 @@ import { join } from "node:path";
 import { POSTGRES_STORAGE_FLAGS } from "../../../contracts/app-store";
 import { production } from "../../../environments/example";
 import { parseEnvironment } from "../../../environments/parse";
-import { copySnapshotWithEmptiedTables } from "../../../scripts/data/snapshot/reduce";
-import { validateSnapshot } from "../../../scripts/data/snapshot/validate";
-import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
-import { replayJournal } from "../../../scripts/migration/data-move/state";
-import { computeDataMoveStatus } from "../../../scripts/migration/data-move/status";
-import type { DataMoveSettings } from "../../../scripts/migration/data-move/step";
+import { copySnapshotWithEmptiedTables } from "../../../migration/snapshot/reduce";
+import { validateSnapshot } from "../../../migration/snapshot/validate";
+import { performMove, undoMove } from "../../../migration/data-move/procedure";
+import { replayJournal } from "../../../migration/data-move/state";
+import { computeDataMoveStatus } from "../../../migration/data-move/status";
+import type { DataMoveSettings } from "../../../migration/data-move/step";
 import { MemoryJournal, options, problems, revive } from "./support/run-move";
 import { ClientsDouble, SETTINGS } from "./support/clients-double";
 

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createCachingSnapshotValidator } from "../../../scripts/migration/data-move/adapters/snapshot-validator";
-import type { SnapshotProblem } from "../../../scripts/data/snapshot/types";
+import { createCachingSnapshotValidator } from "../../../migration/data-move/adapters/snapshot-validator";
+import type { SnapshotProblem } from "../../../migration/snapshot/types";
 
 test("snapshot validation is cached for a valid unchanged file, and repeated for a file that has changed or has problems", async () => {
   const folder = mkdtempSync(join(tmpdir(), "checked-"));

@@ -2,9 +2,9 @@
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Command } from "commander";
-import { createDataMoveCommands } from "../../../scripts/migration/data-move/command";
-import { listMoveIds } from "../../../scripts/migration/data-move/journal";
-import type { DataMoveStatusSummary } from "../../../scripts/migration/data-move/status";
+import { createDataMoveCommands } from "../../../migration/data-move/command";
+import { listMoveIds } from "../../../migration/data-move/journal";
+import type { DataMoveStatusSummary } from "../../../migration/data-move/status";
 import { parsed } from "../../command/support/parsed";
 import type { ClientsDouble } from "./support/clients-double";
 import { environment, Operator } from "./support/operator";

@@ -1,5 +1,5 @@
 /** The two verifying exports overlap only if legacy's change log covers the time until the switch. */
-import { performMove } from "../../../scripts/migration/data-move/procedure";
+import { performMove } from "../../../migration/data-move/procedure";
 import { MemoryJournal, options } from "./support/run-move";
 import { KEPT_LINE } from "./support/fake-state";
 import { ClientsDouble } from "./support/clients-double";

@@ -3,7 +3,7 @@ import {
   isVariableSetInEnvFile,
   restoreEnvFileVariables,
   replaceEnvValues,
-} from "../../../scripts/migration/data-move/env-file";
+} from "../../../migration/data-move/env-file";
 
 test("replacing a value in an env file keeps its comments, line order, line endings and other keys byte for byte", () => {
   const text =

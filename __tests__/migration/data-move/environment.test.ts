@@ -2,10 +2,10 @@
 import { accessGrants } from "../../../constructs/tailnet/access-grants";
 import { tailnetTags } from "../../../constructs/tailnet/tags";
 import { EnvironmentError, parseEnvironment } from "../../../environments/parse";
-import { lab } from "../../../environments/lab";
+import { lab } from "../../../lab/environments/lab";
 import { production } from "../../../environments/example";
 import type { EnvironmentInput } from "../../../environments/schema";
-import { buildDataMoveSettings } from "../../../scripts/migration/data-move/settings";
+import { buildDataMoveSettings } from "../../../migration/data-move/settings";
 import { edited } from "../../environments/support/edit";
 
 function findings(edits: Readonly<Record<string, unknown>>, input: EnvironmentInput = production): string[] {

@@ -1,18 +1,18 @@
 /** The estimate of the trading halt, against the halt of a move in memory whose operations take time. */
 import { Duration } from "../../../contracts/units";
-import { CONVEX_WRITE_LIMIT_BYTES_PER_SECOND } from "../../../scripts/data/convex/reference-figures";
+import { CONVEX_WRITE_LIMIT_BYTES_PER_SECOND } from "../../../migration/convex/reference-figures";
 import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
-import { estimateDataSize } from "../../../scripts/data/convex/size";
+import { estimateDataSize } from "../../../migration/convex/size";
 import {
   estimateTradingHalt,
   type DataSize,
   type TradingHaltEstimate,
   type DataMoveSizeAndDurations,
-} from "../../../scripts/migration/data-move/estimate";
-import type { JournalEntry } from "../../../scripts/migration/data-move/journal";
-import { readEarlierMoveMeasurements } from "../../../scripts/migration/data-move/measurements";
-import { performMove } from "../../../scripts/migration/data-move/procedure";
-import type { DataMoveStatusSummary } from "../../../scripts/migration/data-move/status";
+} from "../../../migration/data-move/estimate";
+import type { JournalEntry } from "../../../migration/data-move/journal";
+import { readEarlierMoveMeasurements } from "../../../migration/data-move/measurements";
+import { performMove } from "../../../migration/data-move/procedure";
+import type { DataMoveStatusSummary } from "../../../migration/data-move/status";
 import type { ProcedureClaim } from "../../../scripts/procedure/claim-store";
 import type { StoredFile } from "../../../scripts/systems/convex/instance";
 import { MemoryJournal, options } from "./support/run-move";

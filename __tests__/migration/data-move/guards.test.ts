@@ -2,7 +2,7 @@
  * Tests each guard of a move with the defect that it must catch. The database's guards are in guards-timescale.test.ts.
  */
 import { Duration, Size } from "../../../contracts/units";
-import { performMove } from "../../../scripts/migration/data-move/procedure";
+import { performMove } from "../../../migration/data-move/procedure";
 import { MemoryJournal, options, problems, type Plant } from "./support/run-move";
 import { ClientsDouble, NEW_URL, SETTINGS } from "./support/clients-double";
 import { Operator, stops } from "./support/operator";

@@ -1,5 +1,5 @@
 /** A data move and the operator's own trading halt. The machines are in memory. */
-import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
+import { performMove, undoMove } from "../../../migration/data-move/procedure";
 import { MemoryJournal, options } from "./support/run-move";
 import { ClientsDouble } from "./support/clients-double";
 

@@ -18,7 +18,7 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
-import { createConvexImportListerOnLegacyHost } from "../../../scripts/migration/data-move/adapters/host-convex";
+import { createConvexImportListerOnLegacyHost } from "../../../migration/data-move/adapters/host-convex";
 import { createLegacyHostClient, type LegacyProcessSettings } from "../../../scripts/systems/legacy/host";
 import { buildReplaceFileScript } from "../../../scripts/systems/legacy/scripts";
 import { runLegacyScript as run } from "../support/macos-tools";

@@ -2,13 +2,8 @@ import { appendFileSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileS
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import fc from "../../support/properties";
-import {
-  JournalFile,
-  acquireDataMoveFileLock,
-  createMoveId,
-  listMoveIds,
-} from "../../../scripts/migration/data-move/journal";
-import { replayJournal } from "../../../scripts/migration/data-move/state";
+import { JournalFile, acquireDataMoveFileLock, createMoveId, listMoveIds } from "../../../migration/data-move/journal";
+import { replayJournal } from "../../../migration/data-move/state";
 
 let folder: string;
 beforeEach(() => (folder = mkdtempSync(join(tmpdir(), "journal-"))));

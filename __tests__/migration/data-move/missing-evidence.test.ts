@@ -2,11 +2,11 @@
  * Every gate of the data move stops when the thing it checks for is absent, even if nothing reports an error. Runs on
  * the double.
  */
-import type { DataMoveStepResults } from "../../../scripts/migration/data-move/facts";
-import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
-import { replayJournal } from "../../../scripts/migration/data-move/state";
-import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
-import type { DataMoveStep } from "../../../scripts/migration/data-move/step";
+import type { DataMoveStepResults } from "../../../migration/data-move/facts";
+import { performMove, undoMove } from "../../../migration/data-move/procedure";
+import { replayJournal } from "../../../migration/data-move/state";
+import { MOVE_STEPS } from "../../../migration/data-move/plan";
+import type { DataMoveStep } from "../../../migration/data-move/step";
 import { MemoryJournal, options, type Plant } from "./support/run-move";
 import { ClientsDouble, SETTINGS } from "./support/clients-double";
 

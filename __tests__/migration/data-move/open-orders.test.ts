@@ -1,8 +1,8 @@
 /** Stuck and open orders in a data move. The machines are in memory. */
 import { ORDER_UNSETTLED_AFTER_MS } from "../../../contracts/positions";
 import { Duration } from "../../../contracts/units";
-import { performMove } from "../../../scripts/migration/data-move/procedure";
-import type { LegacyOrder } from "../../../scripts/migration/data-move/clients";
+import { performMove } from "../../../migration/data-move/procedure";
+import type { LegacyOrder } from "../../../migration/data-move/clients";
 import { MemoryJournal, options, problems } from "./support/run-move";
 import { ClientsDouble, SETTINGS } from "./support/clients-double";
 import { Operator } from "./support/operator";

@@ -1,8 +1,8 @@
 import fc from "../../support/properties";
 import { formatKillSwitchReason } from "../../../runtime/guardian/halt-record";
-import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
-import { replayJournal, hasLegacyRestartBegun } from "../../../scripts/migration/data-move/state";
-import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
+import { performMove, undoMove } from "../../../migration/data-move/procedure";
+import { replayJournal, hasLegacyRestartBegun } from "../../../migration/data-move/state";
+import { MOVE_STEPS } from "../../../migration/data-move/plan";
 import { MemoryJournal, moveThroughDeath, options, revive, undoThroughDeath } from "./support/run-move";
 import { KEPT_LINE } from "./support/fake-state";
 import { ClientsDouble, Killed, NEW_URL } from "./support/clients-double";

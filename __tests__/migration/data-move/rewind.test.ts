@@ -1,6 +1,6 @@
 /** An undo after the thaw rewinds the trades, so it must leave a trading halt. The machines are in memory. */
 import { formatKillSwitchReason, CIRCUIT_BREAKER_KILL_SWITCH_REASON } from "../../../runtime/guardian/halt-record";
-import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
+import { performMove, undoMove } from "../../../migration/data-move/procedure";
 import { MemoryJournal, options, revive, undoThroughDeath } from "./support/run-move";
 import { ClientsDouble, NEW_URL } from "./support/clients-double";
 import { moved, Operator } from "./support/operator";

@@ -1,7 +1,7 @@
 /** A move fills no disk, is followed by a base backup, and erases the platform's Convex only while nothing uses it. */
-import { MOVE_STEPS } from "../../../scripts/migration/data-move/plan";
-import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
-import { replayJournal } from "../../../scripts/migration/data-move/state";
+import { MOVE_STEPS } from "../../../migration/data-move/plan";
+import { performMove, undoMove } from "../../../migration/data-move/procedure";
+import { replayJournal } from "../../../migration/data-move/state";
 import {
   MemoryJournal,
   moveThroughDeath,

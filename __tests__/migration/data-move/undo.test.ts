@@ -1,6 +1,6 @@
 /** Tests each guard of the undo with the defect that it must catch. */
-import { performMove, undoMove } from "../../../scripts/migration/data-move/procedure";
-import { replayJournal } from "../../../scripts/migration/data-move/state";
+import { performMove, undoMove } from "../../../migration/data-move/procedure";
+import { replayJournal } from "../../../migration/data-move/state";
 import { MemoryJournal, options } from "./support/run-move";
 import { ClientsDouble, NEW_URL } from "./support/clients-double";
 import { moved, Operator } from "./support/operator";

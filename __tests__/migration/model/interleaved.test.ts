@@ -5,7 +5,7 @@
  * GVFX_ORDERS: how many orders are tried (default 200; CI tries 1000).
  */
 import fc from "../../support/properties";
-import type { StoredDataMove } from "../../../scripts/migration/data-move/stored-moves";
+import type { StoredDataMove } from "../../../migration/data-move/stored-moves";
 import { Machines } from "./support/machines";
 import { Processes, type Fate } from "./support/processes";
 

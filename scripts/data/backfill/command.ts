@@ -13,7 +13,7 @@ import { withClaim, createContinueWithoutClaimOption } from "../../procedure/ope
 import type { Connection } from "../../systems/connection";
 import { replaceFile } from "../../systems/replace-file";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
-import { explainConvexError } from "../convex/error-hints";
+import { explainConvexError } from "../../systems/convex/error-hints";
 import { markWorkComplete } from "../../command/completion";
 import { pluralize } from "../../command/format";
 import { declareModes } from "../../command/modes";

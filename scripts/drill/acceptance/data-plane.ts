@@ -8,7 +8,7 @@ import type { HeldClaim } from "../../procedure/claims";
 import { errorMessage } from "../../command/format";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
 import type { CheckResult, AcceptanceMeasurement } from "../../health/acceptance/result";
-import { createProgressReporter } from "../progress";
+import { createProgressReporter } from "../../../lab/drills/progress";
 import { waitUntilNoProblems } from "./convergence";
 import { preconditionFailureOutcome, type DrillOutcome } from "./failover";
 import {

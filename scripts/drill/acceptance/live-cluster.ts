@@ -9,7 +9,7 @@ import { request } from "../../systems/http";
 import { createConvexQueryClient } from "../../systems/convex/queries";
 import { resolveAppApiUrls, createBackfillConnections } from "../../data/backfill/backfill-access";
 import { convexAddress } from "../../systems/convex/access";
-import { createLabFaultInjector } from "../../lab/break/command";
+import { createLabFaultInjector } from "../../../lab/commands/break/command";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../worker/lease-access";
 import { assessLease } from "../../worker/assess";
 import { readLease } from "../../worker/read-lease";

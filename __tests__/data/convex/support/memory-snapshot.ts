@@ -1,6 +1,6 @@
 /** Builds an in-memory snapshot that holds a backend's rows in export format. */
 import { toCanonicalText } from "../../../../lab/doubles/convex/values/snapshot-notation";
-import type { SnapshotReader, SnapshotValidationReport } from "../../../../scripts/data/snapshot/types";
+import type { SnapshotReader, SnapshotValidationReport } from "../../../../migration/snapshot/types";
 import type { ConvexDocument } from "../../../../scripts/systems/convex/values";
 
 export function memorySnapshot(

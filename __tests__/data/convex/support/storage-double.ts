@@ -4,7 +4,7 @@ import type {
   FolderFreeSpace,
   PlatformStorage,
   StorageUsage,
-} from "../../../../scripts/data/convex/platform-storage";
+} from "../../../../migration/convex/platform-storage";
 
 const NOW = "2026-02-01T13:00:00Z";
 

@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { ZipFile } from "yazl";
-import { writeDataset } from "../../../../scripts/data/dataset/write";
-import { openArchive } from "../../../../scripts/data/snapshot/archive";
-import { readZipMemberContents } from "../../../../scripts/data/snapshot/contents";
+import { writeDataset } from "../../../../lab/dataset/write";
+import { openArchive } from "../../../../migration/snapshot/archive";
+import { readZipMemberContents } from "../../../../migration/snapshot/contents";
 
 export type Files = Map<string, Buffer>;
 

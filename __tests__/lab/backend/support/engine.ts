@@ -18,7 +18,7 @@ export function imagesMissing(): string | undefined {
     (image) => spawnSync("docker", ["image", "inspect", image], { stdio: "ignore" }).status !== 0,
   );
   return absent.length > 0
-    ? `images that are not in the engine: ${absent.join(", ")}; build those of the lab with: node scripts/lab/images.mjs`
+    ? `images that are not in the engine: ${absent.join(", ")}; build those of the lab with: node lab/commands/images.mjs`
     : undefined;
 }
 
@@ -37,7 +37,7 @@ export async function buildLabImage(
     [
       "--input-type=module",
       "-e",
-      `import { buildImage } from "./scripts/lab/images.mjs"; await buildImage(${JSON.stringify(name)}, undefined, ${JSON.stringify(variant)});`,
+      `import { buildImage } from "./lab/commands/images.mjs"; await buildImage(${JSON.stringify(name)}, undefined, ${JSON.stringify(variant)});`,
     ],
     { maxBuffer: 16 * 2 ** 20 },
   );

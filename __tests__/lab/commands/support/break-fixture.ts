@@ -6,9 +6,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadEnvironment } from "../../../../environments/load";
-import { FaultInjector, type NomadJobOperations } from "../../../../scripts/lab/break/fault-injector";
-import { ActiveFaults } from "../../../../scripts/lab/break/active-faults";
-import { listLabMachines } from "../../../../scripts/systems/lab/machines";
+import { FaultInjector, type NomadJobOperations } from "../../../../lab/commands/break/fault-injector";
+import { ActiveFaults } from "../../../../lab/commands/break/active-faults";
+import { listLabMachines } from "../../../../lab/systems/machines";
 import type { NomadAllocation } from "../../../../scripts/systems/nomad/client";
 import { EngineDouble } from "./engine-double";
 

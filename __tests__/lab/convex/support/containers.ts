@@ -156,7 +156,7 @@ export class Backend {
 
 /** Builds the image and starts Postgres and MinIO. @returns the environment of a backend on them */
 export async function startStores(): Promise<Record<string, string>> {
-  execFileSync(process.execPath, ["scripts/lab/images.mjs", "convex"], { cwd: ROOT, stdio: "ignore" });
+  execFileSync(process.execPath, ["lab/commands/images.mjs", "convex"], { cwd: ROOT, stdio: "ignore" });
   await docker("network", "create", PREFIX);
   await docker(
     "run",

@@ -1,4 +1,4 @@
-import { encodeDocumentId } from "../../../../scripts/systems/convex/ids";
+import { encodeDocumentId } from "../../../../lab/systems/convex-ids";
 
 /** Returns a valid document id that is the same for the same name. @param name at most 16 bytes */
 export const idOf = (name: string, tableNumber = 10_001): string =>

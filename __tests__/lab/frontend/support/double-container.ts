@@ -33,7 +33,7 @@ export class DoubleContainers {
 
   /** Builds the doubles' images. A cached build takes a second. */
   async build(...doubles: string[]): Promise<void> {
-    await run(process.execPath, ["scripts/lab/images.mjs", ...doubles], { cwd: ROOT });
+    await run(process.execPath, ["lab/commands/images.mjs", ...doubles], { cwd: ROOT });
   }
 
   /**

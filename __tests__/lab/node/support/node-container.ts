@@ -10,7 +10,7 @@ import { waitUntil } from "../../../support/wait";
 const IMAGES = ["oven/bun:1-debian", "debian:bookworm-slim", PINNED_IMAGES.nomad, PINNED_IMAGES.consul];
 export const INNER_IMAGE = IMAGES[0];
 const NODE_IMAGE = "gvfx-lab/node:lab";
-/** The node container's privileges, as in constructs/lab/nodes.ts. */
+/** The node container's privileges, as in lab/constructs/nodes.ts. */
 const RIGHTS = [
   ...["SYS_ADMIN", "NET_ADMIN", "SYS_PTRACE", "SYS_CHROOT", "MKNOD", "DAC_READ_SEARCH", "SYS_NICE", "IPC_LOCK"].flatMap(
     (right) => ["--cap-add", right],
@@ -56,7 +56,7 @@ export class NodeContainer {
    * @param before shell commands that run in the node's container before the image's entrypoint
    */
   start(before?: string): void {
-    execFileSync("node", [join(__dirname, "../../../../scripts/lab/images.mjs"), "node"], { stdio: "pipe" });
+    execFileSync("node", [join(__dirname, "../../../../lab/commands/images.mjs"), "node"], { stdio: "pipe" });
     docker(["network", "create", "--subnet", `${this.subnet}.0/24`, this.prefix]);
     docker([
       "run",

@@ -6,7 +6,7 @@ import type { CheckOutcome } from "../../../../scripts/command/outcome";
 import type { MarketDataReportOrError } from "../../../../scripts/data/backfill/worker-report";
 import type { HandoverResult } from "../../../../scripts/worker/handover";
 import type { LeaseStatus } from "../../../../scripts/worker/assess";
-import type { GuardianLedgerEntry } from "../../../../scripts/migration/cutover/guardian-entry";
+import type { GuardianLedgerEntry } from "../../../../migration/cutover/guardian-entry";
 import type {
   CutoverClients,
   LegacyProcess,
@@ -15,8 +15,8 @@ import type {
   CandleAndFundingCoverage,
   TrafficCheckResult,
   WorkerInventory,
-} from "../../../../scripts/migration/cutover/clients";
-import type { FeedThreshold, FreshnessThresholds } from "../../../../scripts/systems/app/thresholds";
+} from "../../../../migration/cutover/clients";
+import type { FeedThreshold, FreshnessThresholds } from "../../../../migration/systems/thresholds";
 import { reportAt } from "../../../health/acceptance/support/worker-report";
 
 export const CONVEX = "http://100.64.0.21:3210";

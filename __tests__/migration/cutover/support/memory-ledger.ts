@@ -6,13 +6,13 @@ import {
   type LedgerEntry,
   type LedgerEntryBody,
   type LedgerHead,
-} from "../../../../scripts/migration/cutover/ledger-entry";
+} from "../../../../migration/cutover/ledger-entry";
 import {
   LedgerConflictError,
   type HeldLedgerLock,
   type CutoverLedger,
   type CompetingLedgerLockHolder,
-} from "../../../../scripts/migration/cutover/ledger";
+} from "../../../../migration/cutover/ledger";
 
 export class MemoryLedger implements CutoverLedger {
   readonly texts: string[] = [];

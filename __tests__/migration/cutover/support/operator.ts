@@ -1,8 +1,8 @@
 /** Runs `gvfx cutover` as an operator would, on doubles of the ledger and the external systems. */
 import { Duration } from "../../../../contracts/units";
 import type { MissingSafeguard } from "../../../../environments/safeguards";
-import { cutoverCommand } from "../../../../scripts/migration/cutover/command";
-import { buildCutoverSettings } from "../../../../scripts/migration/cutover/settings";
+import { cutoverCommand } from "../../../../migration/cutover/command";
+import { buildCutoverSettings } from "../../../../migration/cutover/settings";
 import { describeUnfinishedClaims } from "../../../../scripts/procedure/claims";
 import { parsed } from "../../../command/support/parsed";
 import { expectTranscript } from "../../../command/support/transcript";

@@ -1,13 +1,13 @@
 /** Runs the real steps on the clients' double, as `gvfx cutover` would. */
 import { Duration } from "../../../../contracts/units";
-import { runCutover, type CutoverRunResult } from "../../../../scripts/migration/cutover/procedure";
-import type { CutoverDirection } from "../../../../scripts/migration/cutover/ledger-entry";
-import { planCutover } from "../../../../scripts/migration/cutover/planner";
-import { CUTOVER_CLAIM_ID } from "../../../../scripts/migration/cutover/half-done";
+import { runCutover, type CutoverRunResult } from "../../../../migration/cutover/procedure";
+import type { CutoverDirection } from "../../../../migration/cutover/ledger-entry";
+import { planCutover } from "../../../../migration/cutover/planner";
+import { CUTOVER_CLAIM_ID } from "../../../../migration/cutover/half-done";
 import type { ProcedureClaimClient } from "../../../../scripts/procedure/claims";
 import { claimsIn, MemoryKv } from "../../../procedure/support/memory-kv";
-import { buildAllCutoverSteps } from "../../../../scripts/migration/cutover/steps/all";
-import type { CutoverSettings } from "../../../../scripts/migration/cutover/settings";
+import { buildAllCutoverSteps } from "../../../../migration/cutover/steps/all";
+import type { CutoverSettings } from "../../../../migration/cutover/settings";
 import { inputs, planOf } from "./small-cutover";
 import { TRIGGERS, type ClientsDouble } from "./clients-double";
 import type { MemoryLedger } from "./memory-ledger";

@@ -1,10 +1,10 @@
 /** A five-step cutover over a state of three facts, for the planner and gate tests. */
-import { runCutover, type CutoverRunResult } from "../../../../scripts/migration/cutover/procedure";
-import type { CutoverDirection, LedgerEntry } from "../../../../scripts/migration/cutover/ledger-entry";
-import { planCutover, type PlanResult, type PlanInputs } from "../../../../scripts/migration/cutover/planner";
-import type { CutoverStepDefinition, StepOutcome } from "../../../../scripts/migration/cutover/step";
+import { runCutover, type CutoverRunResult } from "../../../../migration/cutover/procedure";
+import type { CutoverDirection, LedgerEntry } from "../../../../migration/cutover/ledger-entry";
+import { planCutover, type PlanResult, type PlanInputs } from "../../../../migration/cutover/planner";
+import type { CutoverStepDefinition, StepOutcome } from "../../../../migration/cutover/step";
 import type { CheckOutcome } from "../../../../scripts/command/outcome";
-import type { CutoverLedger } from "../../../../scripts/migration/cutover/ledger";
+import type { CutoverLedger } from "../../../../migration/cutover/ledger";
 
 export class Clients {
   owner = "legacy";

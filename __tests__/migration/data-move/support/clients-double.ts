@@ -2,25 +2,20 @@
  * The legacy host, both Convexes and Consul in memory. Every call can be the one at which the operator's machine dies.
  */
 import type { MissingSafeguard } from "../../../../environments/safeguards";
-import type { SqliteExportPlan } from "../../../../scripts/data/convex/sqlite-export";
+import type { SqliteExportPlan } from "../../../../migration/convex/sqlite-export";
 import { createHash } from "node:crypto";
 import { TIMESCALE_URL_VARIABLE, POSTGRES_STORAGE_ENV_FLAGS } from "../../../../scripts/systems/legacy/variables";
 import { formatKillSwitchReason, isKillSwitchLatched } from "../../../../runtime/guardian/halt-record";
-import { isVariableSetInEnvFile } from "../../../../scripts/migration/data-move/env-file";
-import type { DataMoveSettings } from "../../../../scripts/migration/data-move/step";
-import type {
-  Clock,
-  ConvexAdminClient,
-  DataMoveClients,
-  LegacyOrder,
-} from "../../../../scripts/migration/data-move/clients";
+import { isVariableSetInEnvFile } from "../../../../migration/data-move/env-file";
+import type { DataMoveSettings } from "../../../../migration/data-move/step";
+import type { Clock, ConvexAdminClient, DataMoveClients, LegacyOrder } from "../../../../migration/data-move/clients";
 import {
   type KillSwitchSetting,
   type LivePosition,
   TradingDatabaseUnavailable,
 } from "../../../../scripts/systems/app/trading";
 import type { DatabaseWriterProcess } from "../../../../scripts/systems/legacy/types";
-import type { SnapshotValidationReport, TableDiff } from "../../../../scripts/data/snapshot/types";
+import type { SnapshotValidationReport, TableDiff } from "../../../../migration/snapshot/types";
 import { Duration, Size } from "../../../../contracts/units";
 import { environment as example } from "../../../jobs/support/example-environment";
 import { StorageDouble } from "../../../data/convex/support/storage-double";

@@ -1,6 +1,6 @@
 /** The data that ClientsDouble holds, and its value before a move. */
 import type { TradingHalt } from "../../../../runtime/guardian/halt-record";
-import type { DataMoveVerdictAndReport } from "../../../../scripts/migration/data-move/clients";
+import type { DataMoveVerdictAndReport } from "../../../../migration/data-move/clients";
 import type { KillSwitchSetting } from "../../../../scripts/systems/app/trading";
 import type { DatabaseWriterProcess } from "../../../../scripts/systems/legacy/types";
 

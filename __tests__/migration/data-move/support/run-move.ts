@@ -1,9 +1,9 @@
 /** Runs moves in memory, with a journal that survives the death of its writer. */
-import type { JournalEntry, DataMoveJournal, NewJournalEntry } from "../../../../scripts/migration/data-move/journal";
-import { performMove, undoMove, type MoveRunOptions } from "../../../../scripts/migration/data-move/procedure";
-import { replayJournal } from "../../../../scripts/migration/data-move/state";
-import type { DataMoveSettings } from "../../../../scripts/migration/data-move/step";
-import { runPreflight } from "../../../../scripts/migration/data-move/steps/preflight";
+import type { JournalEntry, DataMoveJournal, NewJournalEntry } from "../../../../migration/data-move/journal";
+import { performMove, undoMove, type MoveRunOptions } from "../../../../migration/data-move/procedure";
+import { replayJournal } from "../../../../migration/data-move/state";
+import type { DataMoveSettings } from "../../../../migration/data-move/step";
+import { runPreflight } from "../../../../migration/data-move/steps/preflight";
 import { silentProgress } from "../../../../scripts/command/progress";
 import { ClientsDouble, Killed, SETTINGS } from "./clients-double";
 

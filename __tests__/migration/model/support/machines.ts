@@ -2,21 +2,21 @@
  * One legacy host, one Consul, one ledger and two Convexes, shared by the real procedures: the data move and the
  * cutover see the same state. The legacy worker does not use the lease, which is the case that can go wrong.
  */
-import type { CutoverDirection } from "../../../../scripts/migration/cutover/ledger-entry";
-import { runCutover } from "../../../../scripts/migration/cutover/procedure";
-import { CUTOVER_CLAIM_ID } from "../../../../scripts/migration/cutover/half-done";
-import type { CutoverLedger } from "../../../../scripts/migration/cutover/ledger";
-import { planCutover } from "../../../../scripts/migration/cutover/planner";
-import type { LegacyProcess } from "../../../../scripts/migration/cutover/clients";
-import { undoDataMove } from "../../../../scripts/migration/cutover/adapters/data-move";
+import type { CutoverDirection } from "../../../../migration/cutover/ledger-entry";
+import { runCutover } from "../../../../migration/cutover/procedure";
+import { CUTOVER_CLAIM_ID } from "../../../../migration/cutover/half-done";
+import type { CutoverLedger } from "../../../../migration/cutover/ledger";
+import { planCutover } from "../../../../migration/cutover/planner";
+import type { LegacyProcess } from "../../../../migration/cutover/clients";
+import { undoDataMove } from "../../../../migration/cutover/adapters/data-move";
 import {
   releaseClaimsOfEndedDataMoves,
   findLastDataMove,
   type StoredDataMove,
-} from "../../../../scripts/migration/data-move/stored-moves";
-import { performMove, undoMove, type MoveRunOptions } from "../../../../scripts/migration/data-move/procedure";
-import { replayJournal } from "../../../../scripts/migration/data-move/state";
-import type { DataMoveClients } from "../../../../scripts/migration/data-move/clients";
+} from "../../../../migration/data-move/stored-moves";
+import { performMove, undoMove, type MoveRunOptions } from "../../../../migration/data-move/procedure";
+import { replayJournal } from "../../../../migration/data-move/state";
+import type { DataMoveClients } from "../../../../migration/data-move/clients";
 import { ProcedureClaimClient, type HeldClaim, type ClaimKind } from "../../../../scripts/procedure/claims";
 import { KEY, MemoryKv } from "../../../procedure/support/memory-kv";
 import { inputs } from "../../cutover/support/small-cutover";

@@ -16,5 +16,5 @@ if [ -e /sys/fs/cgroup/cpu/cpu.shares ]; then
 fi
 # Fall back to iptables-legacy if the kernel lacks nf_tables.
 iptables --wait -nL >/dev/null 2>&1 || for program in iptables ip6tables; do update-alternatives --set "$program" "/usr/sbin/$program-legacy"; done
-# Install the lab's isolation routes before any service can send a packet (constructs/lab/isolation.ts).
+# Install the lab's isolation routes before any service can send a packet (lab/constructs/isolation.ts).
 [ ! -e /etc/lab-routes.sh ] || sh /etc/lab-routes.sh

@@ -1,0 +1,102 @@
+/** `gvfx lab`: the whole platform in containers on this machine. */
+import { Command, Option } from "commander";
+import { loadEnvironment } from "../../environments/load";
+import { createCommandActionFactory } from "../../scripts/systems/command-context";
+import type { CommandIo } from "../../scripts/command/io";
+import { requireLab } from "../../scripts/systems/connect";
+import { formatLabUrls, deployLab, formatLabComponentsTable } from "./up";
+import { readAppCheckoutSettings } from "./app-source";
+import { registerBreakCommand, registerHealCommand } from "./break/command";
+import { tearDownLab } from "./down";
+import { registerExecCommand } from "./exec";
+import { registerLoadCommand } from "./load/command";
+import { registerLogsCommand } from "./logs";
+import { registerOpenCommand } from "./open";
+import { registerOutagesCommand } from "./outages/command";
+import { registerLabStatusCommand } from "./status/command";
+import type { StepTiming } from "../../scripts/procedure/runner";
+import { CUTOVER_SIDES, type CutoverSide } from "../../scripts/systems/sides";
+import { declareExitCodes, EXIT_CODE } from "../../scripts/command/exit-codes";
+import { declareModes, refuseFlags } from "../../scripts/command/modes";
+
+interface LabCommandDependencies extends CommandIo {
+  /** Whether to show progress as a live task list. @default whether standard output is a terminal */
+  readonly terminal?: boolean;
+}
+
+export function createLabCommand(io: LabCommandDependencies = {}): Command {
+  const { variables = process.env } = io;
+  const { terminal = (process.stdout.isTTY ?? false) && !variables.CI } = io;
+  const environment = () => loadEnvironment(variables.GVFX_ENV ?? "lab");
+  const run = createCommandActionFactory(environment, io);
+  const command = declareExitCodes(new Command("lab"), { onError: EXIT_CODE.failed }).description(
+    "run the four stacks in local containers, with doubles for the app, Convex and the exchange",
+  );
+
+  declareModes(command.command("up"), "writes")
+    .description("build and deploy the lab, and wait until it is healthy; resumes an earlier run")
+    .option("--timings", "print how long each step took", false)
+    .addOption(
+      new Option(
+        "--owner <side>",
+        "who runs the worker: nomad always hands it to Nomad, legacy keeps the current owner (default: Nomad, on the first run only)",
+      ).choices(CUTOVER_SIDES),
+    )
+    .addHelpText(
+      "after",
+      "\nGVFX_APP_SOURCE=CHECKOUT builds and runs the real app in place of its doubles;\n" +
+        "GVFX_APP_IMAGES=backend,frontend limits it to some of its images (the RL service downloads 4 GB).\n" +
+        "GVFX_LAB_CONVEX=official (or an image) runs the real Convex on both sides, with the checkout's functions;\n" +
+        "an empty GVFX_APP_IMAGES then keeps the app's doubles.",
+    )
+    .action(
+      run(async ({ env, write }, { timings, owner }: { timings: boolean; owner?: CutoverSide }, up: Command) => {
+        const lab = requireLab(env);
+        const appSource = readAppCheckoutSettings(variables);
+        if (lab.existing) {
+          refuseFlags(up, ["--owner"], "a lab of existing machines");
+          const timed = await deployLab(env, lab, { appSource, terminal, write });
+          if (timings) write(`\n${formatStepTimingsTable(timed)}`);
+          return write("\nThe machines are up, without the platform. Next: docs/guides/lab.md#existing-machines");
+        }
+        write(
+          `The lab "${env.name}" on this machine. What is real, and what is a double:\n${formatLabComponentsTable(lab, appSource)}\n`,
+        );
+        const began = Date.now();
+        const timed = await deployLab(env, lab, { appSource, owner, terminal, write });
+        write(`\nThe lab is up, after ${((Date.now() - began) / 1000).toFixed(0)} s:\n${formatLabUrls(env, lab)}`);
+        if (timings) write(`\n${formatStepTimingsTable(timed)}`);
+      }),
+    );
+
+  declareModes(command.command("down"), "writes")
+    .description("permanently delete the lab's containers, volumes, network and Terraform state")
+    .option("--stacks", "first destroy the stacks in reverse order, as on real machines", false)
+    .action(
+      run(async ({ env, write }, { stacks }: { stacks: boolean }) => {
+        await tearDownLab(env, requireLab(env), { stacks, terminal, write });
+      }),
+    );
+
+  const registers = [
+    registerLabStatusCommand,
+    registerOpenCommand,
+    registerLogsCommand,
+    registerExecCommand,
+    registerBreakCommand,
+    registerHealCommand,
+    registerOutagesCommand,
+    registerLoadCommand,
+  ];
+  for (const register of registers) register(command, environment, { ...io, variables });
+  return command;
+}
+
+/** Formats each step's duration as a Markdown table, for docs/guides/lab.md. */
+export function formatStepTimingsTable(timed: readonly StepTiming[]): string {
+  return [
+    "| step | seconds |",
+    "|---|---|",
+    ...timed.map(({ title, seconds }) => `| ${title} | ${seconds.toFixed(1)} |`),
+  ].join("\n");
+}
