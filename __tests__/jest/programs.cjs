@@ -1,5 +1,21 @@
 require("./isolation.cjs").isolateRun();
 
+/** Matches the packages that are published only as ES modules, which Jest must convert to CommonJS. */
+const ES_MODULE_PACKAGES = `(${[
+  "@exodus/bytes",
+  "age-encryption",
+  "is-network-error",
+  "modern-tar",
+  "p-limit",
+  "p-map",
+  "p-retry",
+  "parse-ms",
+  "pretty-bytes",
+  "pretty-ms",
+  "strip-json-comments",
+  "yocto-queue",
+].join("|")})/`;
+
 /**
  * Tests that run real programs (Terraform with its providers, Nomad, Consul, HAProxy, a browser), if they are
  * installed.
@@ -11,7 +27,7 @@ module.exports = {
   testMatch: ["**/*.programs.test.ts"],
   setupFilesAfterEnv: ["<rootDir>/__tests__/jest/after-each.cjs"],
   transform: {
-    "\\.ts$|/age-encryption/.+\\.js$": [
+    [`\\.ts$|/node_modules/${ES_MODULE_PACKAGES}.+\\.js$`]: [
       "@swc/jest",
       {
         jsc: { parser: { syntax: "typescript" }, target: "es2022" },
@@ -20,8 +36,7 @@ module.exports = {
       },
     ],
   },
-  // age-encryption is published only as ES modules.
-  transformIgnorePatterns: ["/node_modules/(?!age-encryption/)"],
+  transformIgnorePatterns: [`/node_modules/(?!${ES_MODULE_PACKAGES})`],
   moduleNameMapper: { "/stack-trace$": "<rootDir>/__tests__/support/no-stack-trace.cjs" },
   // Jest's default of five seconds is too short: a correct test can take that long on a slow, busy machine.
   testTimeout: 120_000,
