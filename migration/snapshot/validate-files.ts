@@ -1,7 +1,6 @@
 /** Validates a snapshot's stored files against their rows: missing and extra files, sizes and SHA-256. */
 import { createHash } from "node:crypto";
 import type { ArchiveMember } from "./archive";
-import type { LineBlockChecker } from "./checkers";
 import { readZipMemberContents } from "./contents";
 import { MultisetDigest } from "./digest";
 import { forEachLine } from "./lines";
@@ -9,7 +8,6 @@ import { STORAGE_TABLE, STORAGE_DOCUMENTS_PATH, type SnapshotZipMembers } from "
 import { DocumentScanner } from "./scanner";
 import { parseStoredFileRow, type StoredFileRow } from "./storage-row";
 import type { StoredFilesSummary } from "./types";
-import type { DuplicateIdDetector } from "./unique-ids";
 import { validateDocuments } from "./validate-documents";
 import { readMemberOrReportCorruption, type ValidationContext } from "./validation-context";
 
@@ -20,11 +18,7 @@ const EXPORT_AGAIN_FIX = "Export again with files; a stored file that does not m
 export async function validateStoredFiles(
   reading: ValidationContext,
   { storage, files }: SnapshotZipMembers,
-  {
-    ids,
-    checkers,
-    required,
-  }: { readonly ids: DuplicateIdDetector; readonly checkers: LineBlockChecker; readonly required: boolean },
+  { required }: { readonly required: boolean },
 ): Promise<StoredFilesSummary | undefined> {
   const { problems } = reading;
   const report = (place: string, what: string, kind?: string): void =>
@@ -44,7 +38,7 @@ export async function validateStoredFiles(
     report(STORAGE_DOCUMENTS_PATH, `it is missing, although the snapshot contains ${files.size} stored files`);
   else {
     const before = problems.all().length;
-    await validateDocuments(reading, storage, ids, checkers);
+    await validateDocuments(reading, storage);
     const scanner = new DocumentScanner();
     await readMemberOrReportCorruption(reading, storage, () =>
       forEachLine(readZipMemberContents(reading.archive, storage, reading.signal), (buffer, start, end, line) => {
