@@ -3,12 +3,10 @@ import type { Environment } from "../environments/schema";
 import type { Command } from "commander";
 import { cutoverCommand } from "./cutover/command";
 import { createDataMoveCommands } from "./data-move/command";
-import { enableCutoverClaimInference } from "./hooks";
 import { renderMigrationRunbooks } from "../lab/docs/migration/runbooks";
 
 export const migrationCliExtension = {
   createCommands(environment: () => Environment): Record<"data" | "migration", readonly Command[]> {
-    enableCutoverClaimInference();
     return { data: createDataMoveCommands(environment), migration: [cutoverCommand(environment)] };
   },
   pages: renderMigrationRunbooks,

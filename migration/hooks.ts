@@ -6,19 +6,9 @@ import type { Command } from "commander";
 import { requireNoClusterPlaceholders } from "../environments/placeholders";
 import type { Environment } from "../environments/schema";
 import { addPostActionHook } from "../scripts/command/modes";
-import { setInferredCutoverClaimReader } from "../scripts/procedure/open-claims";
 import { isDisposableEnvironment } from "../scripts/systems/connect";
 
-export function enableCutoverClaimInference(): void {
-  setInferredCutoverClaimReader(async (connection, say) =>
-    connection.env.legacy.retired
-      ? undefined
-      : (await import("./cutover/half-done")).detectHalfDoneCutoverFromLedger(connection, say),
-  );
-}
-
 export function addMigrationHooks(program: Command, environment: () => Environment): void {
-  enableCutoverClaimInference();
   addPostActionHook(program, async (command) => {
     const env = loadEnvironmentIfMigrating(environment);
     if (env) await (await import("./checklist/next-step")).printNextStep(command, env);

@@ -235,7 +235,7 @@ describeUnless(dataTestsMissing(), "backup and restore", () => {
       CREATE TABLE later ()`).then((lines) => lines.filter((line) => /^\d{4}-/.test(line)));
     await awaitStream();
 
-    const restoreTo = (time: string) => ["restore", "--in-place", "--to", time, "--confirm", "lab"];
+    const restoreTo = (time: string) => ["restore", "--in-place", "--time", time, "--confirm", "lab"];
     const before = await running(JOBS.api);
     expect(before).not.toEqual([]);
     for (const refused of [secondBefore.replace(/\+00$/, ""), "2020-01-01T00:00:00Z"])

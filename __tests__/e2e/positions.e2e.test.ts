@@ -234,7 +234,7 @@ describeUnless(labMissing() ?? (source ? undefined : "GVFX_APP_SOURCE is not set
     await close(closed);
     await awaitStream();
     const restoredAt = new Date();
-    await gvfx(`data restore --in-place --to ${recoveryPoint} --confirm ${environment.name}`);
+    await gvfx(`data restore --in-place --time ${recoveryPoint} --confirm ${environment.name}`);
     await gvfx("data restore --start");
     const since = new Date();
     expect(await readFaults(restoredAt)).toEqual([]);

@@ -170,7 +170,7 @@ describe("real Convex", () => {
     await awaitStream();
 
     const confirm = `--confirm ${environment.name}`;
-    const { output } = await runCli(`data restore --in-place --to ${target} ${confirm} --json`, { accept: [0, 1] });
+    const { output } = await runCli(`data restore --in-place --time ${target} ${confirm} --json`, { accept: [0, 1] });
     const report = JSON.parse(output) as RestoreReport;
     log(`  restore ${report.recoverySeconds} s: ${report.steps.map((it) => `${it.step} ${it.seconds}`).join(", ")}`);
     expect(report).toMatchObject({ verdict: "proven", problems: [], layout: "backend" });

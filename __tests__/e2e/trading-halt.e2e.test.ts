@@ -80,7 +80,7 @@ describeUnless(dataTestsMissing(), "a trading halt", () => {
   );
 
   step("survives a restore to a time before the halt; the halt and the resume send one alert each", 15, async () => {
-    await scenario.gvfx(`data restore --in-place --to ${beforeHalt.toISOString()} --confirm ${environment.name}`);
+    await scenario.gvfx(`data restore --in-place --time ${beforeHalt.toISOString()} --confirm ${environment.name}`);
     expect((await scenario.trading("status")).killSwitches[0]).toMatchObject({ database: "platform", state: "off" });
     await scenario.gvfx("data restore --start");
     await flattenBooks();

@@ -73,13 +73,6 @@ test("a data move lock in an earlier release's format blocks an import, but allo
   expect(kv.value).toBeUndefined();
 });
 
-test("an unfinished cutover that is recorded only in its ledger blocks giving the worker to Nomad, but not its own rollback", async () => {
-  const claim = { kind: "cutover", id: "cutover", by: "a@b", since: "2026-01-01T12:00:00.000Z", run: "l", beat: null };
-  const readImplied = async () => claim as never;
-  await expect(claimsIn(kv, "ben@desk", { readImplied }).take("give-nomad")).rejects.toThrow("a@b");
-  await claimsIn(kv, "ben@desk", { readImplied }).take("roll-back", "cutover");
-});
-
 test("a running procedure receives an abort signal when its claim (lock) is deleted from Consul", async () => {
   const clock = install();
   const held = await claimsIn(kv).take("data-move", "m1");

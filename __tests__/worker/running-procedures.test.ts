@@ -1,12 +1,6 @@
 /** A data move and a cutover hand over the worker themselves, so no other command may until they have ended. */
 import { connect } from "../../scripts/systems/connect";
-import {
-  EMPTY_LEDGER_HEAD,
-  type CutoverDirection,
-  type LedgerEntryBody,
-  type LedgerHead,
-} from "../../migration/cutover/ledger-entry";
-import { openCutoverLedger } from "../../migration/cutover/connect";
+import { CUTOVER_CLAIM_ID } from "../../migration/cutover/half-done";
 import { performInitialWorkerHandover } from "../../lab/commands/worker-owner";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../scripts/worker/lease-access";
 import { connectToProcedureClaimStore } from "../../scripts/procedure/open-claims";
@@ -23,25 +17,10 @@ afterEach(() => operator.stop());
 
 const connection = () => connect(operator.env, operator.variables, () => "authority");
 
-/** Appends ledger entries, as the executor writes them. */
-async function record(...bodies: LedgerEntryBody[]): Promise<void> {
-  const ledger = openCutoverLedger(connection());
-  let head: LedgerHead = (await ledger.entries()).at(-1) ?? EMPTY_LEDGER_HEAD;
-  for (const body of bodies) head = await ledger.append(head, body);
+/** Leaves the claim of an interrupted cutover or rollback in Consul. */
+async function interrupt(kind: "cutover" | "roll-back"): Promise<void> {
+  await (await connectToProcedureClaimStore(connection()).take(kind, CUTOVER_CLAIM_ID)).suspend();
 }
-const plan = (direction: CutoverDirection): LedgerEntryBody => ({
-  kind: "plan",
-  plan: {
-    hash: "a",
-    parent: "none",
-    environment: "production",
-    direction,
-    data: false,
-    madeAt: "2026-01-01T00:00:00.000Z",
-    settings: "b",
-    steps: ["preflight"],
-  },
-});
 
 test("a running legacy worker keeps Nomad from being given the worker, even if the operator stated that it is stopped", async () => {
   operator.unleased = ["process 12 (bun run src/jobs/worker.ts)"];
@@ -79,29 +58,16 @@ describe("a cutover", () => {
     ["nomad", "a cutover has not ended: to Nomad", "legacy"],
   ])("in progress blocks any operator from manually giving the worker to %s", async (to, scene, owner) => {
     operator.consul.set(OWNER, owner);
-    await record(plan("forward"), { kind: "began", step: "stop-legacy-worker" });
+    await interrupt("cutover");
     expect(await operator.reads(scene, to, ...(to === "nomad" ? ["--legacy-worker-stopped"] : []))).toBe(1);
     expect(operator.owner).toBe(owner);
   });
 
   test("blocks giving the worker to Nomad during its rollback, until the rollback has finished", async () => {
-    await record(plan("forward"), { kind: "finished" }, plan("roll-back"), { kind: "began", step: "take-worker" });
+    await interrupt("roll-back");
     await operator.reads("a roll-back has not ended", ...TO_NOMAD);
-    await record({ kind: "finished" });
+    await connectToProcedureClaimStore(connection()).end(CUTOVER_CLAIM_ID);
     await operator.gives(...TO_NOMAD);
-    expect(operator.owner).toBe("nomad");
-  });
-
-  test("that has only begun its preflight checks does not block giving the worker to Nomad", async () => {
-    await record(plan("forward"), { kind: "began", step: "preflight" });
-    await operator.gives(...TO_NOMAD);
-    expect(operator.owner).toBe("nomad");
-  });
-
-  test("whose ledger cannot be read does not block giving the worker to Nomad, but causes a warning", async () => {
-    await record(plan("forward"));
-    delete operator.variables.NOMAD_TOKEN;
-    await operator.reads("a cutover would not be seen", ...TO_NOMAD);
     expect(operator.owner).toBe("nomad");
   });
 });

@@ -1,14 +1,9 @@
 /**
  * Determines from the cutover's event log (ledger) whether it has left the system partly on legacy and partly on Nomad.
  */
-import type { Claim } from "../../scripts/procedure/claims";
-import type { Connection } from "../../scripts/systems/connection";
-import { openCutoverLedger } from "./connect";
 import type { CutoverDirection, LedgerEntry } from "./ledger-entry";
-import { buildCutoverSettings } from "./settings";
 import { replayLedger } from "./state";
 import type { CutoverStepDefinition } from "./step";
-import { buildAllCutoverSteps } from "./steps/all";
 
 /**
  * Id of the claim (a lock in Consul) that a cutover and its rollback share, so that a rollback can take over the lock
@@ -38,29 +33,4 @@ export function isCutoverHalfDone(
     changed ||= !(next?.kind === "ended" && next.facts.unchanged === true);
   }
   return changed;
-}
-
-/**
- * Detects a half-done cutover from its event log (ledger), and returns the Consul lock record (claim) that it should
- * hold. Needed for cutovers started by older gvfx versions, which took no such lock.
- */
-export async function detectHalfDoneCutoverFromLedger(
-  connection: Connection,
-  say: (line: string) => void = () => undefined,
-): Promise<Claim | undefined> {
-  let entries;
-  try {
-    entries = await openCutoverLedger(connection).entries();
-  } catch (error) {
-    say(`cannot check for a cutover in progress: ${(error as Error).message}`);
-    return undefined;
-  }
-  const began = entries.findLast(({ body }) => body.kind === "plan");
-  if (
-    began?.body.kind !== "plan" ||
-    !isCutoverHalfDone(entries, buildAllCutoverSteps(buildCutoverSettings(connection.env)).all)
-  )
-    return undefined;
-  const kind = began.body.plan.direction === "forward" ? "cutover" : "roll-back";
-  return { kind, id: CUTOVER_CLAIM_ID, by: began.by, since: began.at, run: began.hash, beat: null };
 }

@@ -1,5 +1,9 @@
 /** Holds the Consul lock (claim) that blocks conflicting gvfx commands while Terraform applies a stack. */
-import { acquireDeployClaim, openConsulOnlyClaimClient, type ClaimAcquisitionContext } from "../procedure/open-claims";
+import {
+  acquireDeployClaim,
+  connectToProcedureClaimStore,
+  type ClaimAcquisitionContext,
+} from "../procedure/open-claims";
 import { doesRestoreClaimBlockDeploy, type HeldClaim } from "../procedure/claims";
 import { restartCausesDowntime, MAX_RESTART_DOWNTIME } from "../procedure/downtime";
 import { withLocks } from "../procedure/lock-lifetime";
@@ -57,7 +61,7 @@ export function createPlannedDowntimeAnnouncer(
  */
 export async function requireNoRestoreInProgress(connection: Connection, stacks: readonly string[]): Promise<void> {
   const findRefusal = async () => {
-    const claims = openConsulOnlyClaimClient(connection);
+    const claims = connectToProcedureClaimStore(connection);
     const restore = (await claims.all()).find((claim) => doesRestoreClaimBlockDeploy(claim, stacks));
     return restore && claims.refusal(restore);
   };

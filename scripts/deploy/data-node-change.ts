@@ -6,7 +6,7 @@ import { askYesNo, type Ask } from "../command/confirm";
 import { errorMessage } from "../command/format";
 import { gvfxInvocation } from "../command/invocation";
 import { parseJson } from "../command/json";
-import { openConsulOnlyClaimClient } from "../procedure/open-claims";
+import { connectToProcedureClaimStore } from "../procedure/open-claims";
 import type { Connection } from "../systems/connection";
 import { createConsulHaltStore } from "../trading/halt-store";
 import { readPlan } from "./diff/plan";
@@ -44,7 +44,7 @@ export async function requireRestoredDataNode(
   let finding = "No restore in place has replaced them";
   let mayVouch: boolean;
   try {
-    const claims = await openConsulOnlyClaimClient(connection).all();
+    const claims = await connectToProcedureClaimStore(connection).all();
     if (claims.some(({ kind, deployable }) => kind === "restore" && deployable?.includes("data-plane"))) return;
     mayVouch = (await createConsulHaltStore(connection).read()).record?.state === "halted";
   } catch (error) {

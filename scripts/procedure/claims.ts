@@ -31,11 +31,6 @@ export interface ProcedureClaimClientOptions extends ClaimStore {
   readonly by: string;
   /** The gvfx invocation to use in messages, for example "GVFX_ENV=lab npm run gvfx --". */
   readonly gvfx: string;
-  /**
-   * Infers the claim (lock) of an unfinished procedure that was started by an earlier platform release, which stored no
-   * claim in Consul.
-   */
-  readonly readImplied?: () => Promise<ProcedureClaim | undefined>;
   readonly say?: (line: string) => void;
   readonly clock?: { now(): Date; wait(ms: number): Promise<void> };
 }
@@ -51,10 +46,8 @@ export class ProcedureClaimClient {
   }
 
   async all(): Promise<readonly ProcedureClaim[]> {
-    const { kv, key, readImplied } = this.options;
-    const written = parseClaims((await kv.read(key))?.value);
-    const other = await readImplied?.();
-    return other && !written.some(({ id }) => id === other.id) ? [...written, other] : written;
+    const { kv, key } = this.options;
+    return parseClaims((await kv.read(key))?.value);
   }
 
   /**

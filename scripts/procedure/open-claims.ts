@@ -9,62 +9,26 @@ import { gvfxInvocation } from "../command/invocation";
 import { confirm, findPrompt, type Ask } from "../command/confirm";
 import { ConsulCluster } from "../systems/consul/cluster";
 import type { Connection } from "../systems/connection";
-import {
-  ProcedureClaimClient,
-  type ProcedureClaimClientOptions,
-  type HeldClaim,
-  type ClaimKind,
-  type Claim,
-} from "./claims";
+import { ProcedureClaimClient, type HeldClaim, type ClaimKind } from "./claims";
 import { withLocks, type NonReleasableProcedureClaim, type WithLocksCallbackContext } from "./lock-lifetime";
 
-type ClaimReader = (connection: Connection, say?: (line: string) => void) => Promise<Claim | undefined>;
 /** Returns the new Consul token for a command that revokes its own token while it runs. */
 type ReplacementTokenSource = () => string | undefined;
 /** Timeout of a Consul request for a lock (claim). Leaves time to retry before the lock expires if the leader dies. */
 const CLAIM_RESPONSE_TIMEOUT = Duration.seconds(5);
-let readImpliedClaim: ClaimReader | undefined;
 
 /**
- * Registers the function that infers an unfinished cutover's lock (claim) from its recorded steps (the ledger). Needed
- * because platform release 10bdb83 stored no such lock in Consul. Called by the migration extension.
- */
-export function setInferredCutoverClaimReader(reader: ClaimReader): void {
-  readImpliedClaim = reader;
-}
-
-/**
- * Returns a client for the environment's claims (locks in Consul). It also infers an unfinished cutover's claim from
- * the cutover's recorded steps.
- * @throws MissingCredential, or Error if the lab is not running
+ * Returns a client for the environment's claims (locks in Consul).
+ * @throws MissingCredential
  */
 export function connectToProcedureClaimStore(
   connection: Connection,
   say?: (line: string) => void,
-): ProcedureClaimClient {
-  return new ProcedureClaimClient({
-    ...createOptions(connection),
-    say,
-    readImplied: async () => readImpliedClaim?.(connection, say),
-  });
-}
-
-/**
- * Returns a client for only the claims (locks) stored in Consul. Unlike `connectToProcedureClaimStore`, it does not infer an
- * unfinished cutover's claim from the cutover's recorded steps, so it works without Nomad.
- */
-export function openConsulOnlyClaimClient(
-  connection: Connection,
-  say?: (line: string) => void,
   newToken?: ReplacementTokenSource,
 ): ProcedureClaimClient {
-  return new ProcedureClaimClient({ ...createOptions(connection, newToken), say });
-}
-
-function createOptions(connection: Connection, newToken?: ReplacementTokenSource): ProcedureClaimClientOptions {
   const { env } = connection;
   const { addresses, token, transport } = connection.consul();
-  return {
+  return new ProcedureClaimClient({
     kv: new ConsulCluster(addresses, () => newToken?.() ?? token, {
       responseTimeout: CLAIM_RESPONSE_TIMEOUT,
       ...transport,
@@ -72,7 +36,8 @@ function createOptions(connection: Connection, newToken?: ReplacementTokenSource
     key: kvPaths(env.nomad.namespace).claims,
     by: `${userInfo().username}@${hostname()}`,
     gvfx: gvfxInvocation(env.name),
-  };
+    say,
+  });
 }
 
 export interface ClaimAcquisitionContext extends Pick<CommandContext, "connection" | "logError" | "signal"> {
@@ -115,7 +80,7 @@ export function acquireDeployClaim(
   newToken?: ReplacementTokenSource,
 ): Promise<HeldClaim | undefined> {
   return takeOrConfirm(task, () =>
-    openConsulOnlyClaimClient(task.connection, task.logError, newToken).takeForDeploy(stacks),
+    connectToProcedureClaimStore(task.connection, task.logError, newToken).takeForDeploy(stacks),
   );
 }
 

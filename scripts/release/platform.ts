@@ -21,7 +21,7 @@ import type { ImageBuildCliFlags } from "../deploy/images/build";
 import { describeMissingSecrets } from "../deploy/secrets";
 import { deployOneStack } from "../deploy/stacks";
 import { formatCertificateRenewalWarning } from "../keys/rotation/certificates";
-import { openConsulOnlyClaimClient } from "../procedure/open-claims";
+import { connectToProcedureClaimStore } from "../procedure/open-claims";
 import { runAcceptanceChecks, type CheckResult } from "../health/acceptance/result";
 import { DEPLOYED_BY_DATA_MOVE_MARKER, openReleaseHistory, type AppImages } from "../systems/app/release-history";
 import type { CommandContext } from "../systems/command-context";
@@ -133,7 +133,7 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
    * copied data.
    */
   const refuseUnfinishedDataWork = async (): Promise<void> => {
-    const claims = openConsulOnlyClaimClient(connection);
+    const claims = connectToProcedureClaimStore(connection);
     const claim = (await claims.all()).find(({ kind }) => kind === "data-move" || kind === "restore");
     if (claim) throw claims.refusal(claim);
   };

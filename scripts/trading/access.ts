@@ -4,7 +4,7 @@
  */
 import { listKeyHolders } from "../../contracts/key-holders";
 import { describeUnfinishedClaims } from "../procedure/claims";
-import { openConsulOnlyClaimClient } from "../procedure/open-claims";
+import { connectToProcedureClaimStore } from "../procedure/open-claims";
 import { gvfxInvocation } from "../command/invocation";
 import { readGatewayTradingState, type GatewayTradingState } from "../systems/app/gateway";
 import {
@@ -88,7 +88,7 @@ export function createTradingHaltClients(connection: Connection): TradingHaltCli
     readAgent: () => readTradingAgentStatus(connection),
     readPositions: () => readPositionsStatus(connection, "read-legacy"),
     async listBlockers() {
-      const claims = await openConsulOnlyClaimClient(connection).all();
+      const claims = await connectToProcedureClaimStore(connection).all();
       const blocking = claims.filter(({ kind }) => kind === "data-move" || kind === "restore");
       return describeUnfinishedClaims(blocking, gvfxInvocation(env.name));
     },

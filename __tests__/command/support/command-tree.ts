@@ -25,7 +25,6 @@ const VALUES: Readonly<Record<string, string>> = {
   "<job>": "gvfx-api",
   "--confirm": "tree",
   "--node": "server-1",
-  "--to": "server-1",
   "--from": "local",
   "--at": "2h",
   "--time": "2026-01-01T00:00:00Z",

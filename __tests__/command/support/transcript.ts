@@ -10,10 +10,7 @@ import { join } from "node:path";
 export const TRANSCRIPTS = join(__dirname, "../transcripts");
 
 /** Output of a command that checks Consul for other running operations, in a test without Consul. */
-export const WITHOUT_CONSUL = [
-  /^2> (cannot check for a cutover in progress|the claims cannot be read[^]*?may be in progress).*\n/gm,
-  "",
-] as const;
+export const WITHOUT_CONSUL = [/^2> the claims cannot be read[^]*?may be in progress.*\n/gm, ""] as const;
 
 export interface Said {
   /** Standard output. */

@@ -146,7 +146,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])(
   "a point-in-time restore to a random time (sample %i) gives exactly the rows that existed then",
   async (number) => {
     const { time, tables } = points[number - 1];
-    const report = await node.restore("--to", time);
+    const report = await node.restore("--time", time);
     expect(report).toMatchObject({
       verdict: "proven",
       recoveryPoint: time,

@@ -67,7 +67,7 @@ function postdateCommits(path: string): number {
     ["an earlier time is unaffected", "after", "before", 100, 3],
   ])("restoring after the clock stepped back: %s", async (_, mark, to, rows, references) => {
     put(live("mark.json"), JSON.stringify(marks[mark]));
-    const { report } = await restore(...(to ? ["--to", marks[to].time] : ["--to", "server-2"]));
+    const { report } = await restore(...(to ? ["--time", marks[to].time] : ["--node", "server-2"]));
     expect(report).toMatchObject({ verdict: "proven", references });
     expect(report.tables).toContainEqual(expect.objectContaining({ name: "tv_goldviewfx.public.orders", rows }));
     expect(report.warnings.some((warning) => warning.includes("stepped back"))).toBe(to !== "before");

@@ -69,7 +69,7 @@ suite(`MinIO is down while Postgres takes 500 rows, and the last upload is not m
   test("restoring the live WAL stream with --accept-damage recovers all rows, and putting that data in place needs the same option", async () => {
     const report = await restoreDamaged(BOTH);
     expect([orders(report), report.replay!.source, report.damage!.affected]).toEqual([640, "live", AFFECTED]);
-    const inPlace = ["--in-place", "--snapshot", base, "--to", mark.time, "--confirm", "production"];
+    const inPlace = ["--in-place", "--snapshot", base, "--time", mark.time, "--confirm", "production"];
     expect((await restore(...inPlace, "--plan")).report).toMatchObject({
       plan: { steps: expect.arrayContaining([expect.objectContaining({ kind: "fetch" })]) },
     });

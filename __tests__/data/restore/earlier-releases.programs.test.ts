@@ -65,7 +65,7 @@ for (const release of RELEASES) {
       if (jobs.hasStream) {
         const streamed = placeOrders();
         await pause(10);
-        released = { tables: streamed, options: ["--to", new Date().toISOString()] };
+        released = { tables: streamed, options: ["--time", new Date().toISOString()] };
         await jobs.backUp();
       }
       await jobs.stop();

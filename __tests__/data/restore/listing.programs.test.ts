@@ -179,49 +179,31 @@ jest.setTimeout(120_000);
     });
   });
 
-  test.each([
-    ["--time", "--node"],
-    ["--to", "--to"],
-    ["--time", "--to"],
-  ])(
-    "data restore takes the time from %s and the node from %s, and refuses a time outside the recoverable range",
-    async (time, node) => {
-      const { out } = await gvfx([
-        "restore",
-        "--plan",
-        "--json",
-        time,
-        "2024-11-26 10:05:00.123456+07",
-        node,
-        "server-2",
-      ]);
-      expect(JSON.parse(out).plan.request).toMatchObject({
-        target: "server-2",
-        point: { replay: { to: "2024-11-26T03:05:00.123Z", source: { kind: "snapshot" } } },
-      });
-      expect(await gvfx(["restore", time, "2024-11-26T02:00Z"])).toMatchObject({
-        code: 2,
-        errors: expect.stringMatching(/recoverable: 2024-11-26T03:00:00Z to .*\nFix: /),
-      });
-    },
-  );
+  test("data restore takes the time from --time and the node from --node, and refuses a time outside the recoverable range", async () => {
+    const time = "2024-11-26 10:05:00.123456+07";
+    const { out } = await gvfx(["restore", "--plan", "--json", "--time", time, "--node", "server-2"]);
+    expect(JSON.parse(out).plan.request).toMatchObject({
+      target: "server-2",
+      point: { replay: { to: "2024-11-26T03:05:00.123Z", source: { kind: "snapshot" } } },
+    });
+    expect(await gvfx(["restore", "--time", "2024-11-26T02:00Z"])).toMatchObject({
+      code: 2,
+      errors: expect.stringMatching(/recoverable: 2024-11-26T03:00:00Z to .*\nFix: /),
+    });
+  });
 
   test.each([
-    ["2024-11-26 03:05"],
-    ["2024-02-30T03:05Z"],
-    ["2999-01-01T00:00Z"],
-    [UNTIL, "--rehearse"],
-    [UNTIL, "--at", "1h"],
-    [UNTIL, "--time", "2024-11-26T03:01Z"],
-    [UNTIL, "--node", "witness"],
-  ])(
-    "data restore refuses an invalid time or conflicting options before it contacts any node: --to %s",
-    async (...args) => {
-      expect(await gvfx(["restore", "--to", ...args])).toMatchObject({
-        code: 2,
-        contacted: [],
-        errors: expect.stringContaining("\nFix: "),
-      });
-    },
-  );
+    [2, ["2024-11-26 03:05"]],
+    [2, ["2024-02-30T03:05Z"]],
+    [2, ["2999-01-01T00:00Z"]],
+    [1, [UNTIL, "--rehearse"]],
+    [2, [UNTIL, "--at", "1h"]],
+    [2, [UNTIL, "--node", "witness"]],
+  ])("data restore exits with %d before it contacts any node, given --time and %j", async (code, args) => {
+    expect(await gvfx(["restore", "--time", ...args])).toMatchObject({
+      code,
+      contacted: [],
+      errors: expect.stringContaining("\nFix: "),
+    });
+  });
 });

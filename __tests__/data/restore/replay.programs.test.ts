@@ -88,7 +88,7 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
 
   test("recovers a dropped table and database, and an in-place restore reuses verified data only if it was restored to the same time", async () => {
     const time = beforeDrop.toISOString();
-    const { code, report, errors } = await restore("--to", time);
+    const { code, report, errors } = await restore("--time", time);
     expect({ code, errors, report }).toMatchObject({
       code: 0,
       errors: "",
@@ -100,11 +100,11 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
     expect(readFileSync(at("server-1", restored, "backup/cluster/nomad.snap"), "utf8")).toMatch(/newer/);
 
     const inPlace = ["--in-place", "--snapshot", base.slice(0, 8), "--confirm", "production"];
-    for (const other of [[], ["--to", afterBase.toISOString()]])
+    for (const other of [[], ["--time", afterBase.toISOString()]])
       expect((await restore(...inPlace, ...other, "--plan")).report).toMatchObject({
         plan: { steps: expect.arrayContaining([expect.objectContaining({ kind: "fetch" })]) },
       });
-    const swapped = await restore(...inPlace, "--to", time);
+    const swapped = await restore(...inPlace, "--time", time);
     expect(swapped).toMatchObject({ code: 0, report: { recoveryPoint: time } });
     expect(swapped.report.steps.map(({ step }) => step)).toEqual(["stop-backups", "prove-idle", "swap"]);
 

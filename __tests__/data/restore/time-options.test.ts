@@ -1,8 +1,4 @@
-import {
-  parseTimeOrAge,
-  parseRecoveryTime,
-  parseTargetNodeAndTime,
-} from "../../../scripts/data/restore/actions/time-options";
+import { parseTimeOrAge, parseRecoveryTime } from "../../../scripts/data/restore/actions/time-options";
 import { problem } from "../../command/support/problem";
 
 const NOW = new Date("2026-11-26T12:00:00Z");
@@ -15,7 +11,7 @@ const IMPOSSIBLE = [
   "2026-11-25T03:00:60Z",
 ];
 
-describe("the restore's --to option", () => {
+describe("the restore's --time option", () => {
   test.each([
     ["2026-11-26T03:00Z", "03:00:00.000"],
     ["2026-11-26t03:00:01z", "03:00:01.000"],
@@ -48,16 +44,6 @@ describe("the restore's --to option", () => {
 
   test("refuses a time in the future", () => {
     expect(() => parseRecoveryTime("2026-11-26T12:00:01Z", NOW)).toThrow(problem("future-time"));
-  });
-
-  test("accepts at most one node name and one time, in either order", () => {
-    const split = (...values: string[]) => parseTargetNodeAndTime(values, ["server-1", "2nd"]);
-    expect(split("2026-11-26T03:00Z", "2nd")).toEqual({ to: "2nd", toTime: "2026-11-26T03:00Z" });
-    expect(split("server-1", "server-1")).toEqual({ to: "server-1" });
-    expect(() => split("server-1", "2nd")).toThrow(problem("repeated-destination"));
-    expect(() => split("2026-11-26T03:00Z", "2026-11-26T04:00Z")).toThrow(problem("repeated-destination"));
-    for (const value of ["server-3", "yesterday", ""])
-      expect(() => split(value)).toThrow(problem("no-such-destination", { value }));
   });
 });
 

@@ -373,7 +373,6 @@ describe("the command", () => {
     ["the guardian cannot be asked", 3, status({}, { pages: { error: "connection refused" } })],
     ["the worker's report cannot be read", 3, status({}, { marketData: { error: "connection refused" } })],
     ["a certificate was not read", 3, status({}, { ends: { value: [] } })],
-    ["the cutover's ledger was not read", 3, status({}, { ledgerError: "403" })],
     ["the running commit was not read", 3, status({}, { appImagesError: "500" })],
   ])("when %s, status exits with %d and does not report healthy", async (_, code, found) => {
     expect(await run(found)).toMatchObject({ status: code, written: expect.not.stringContaining("Healthy.") });

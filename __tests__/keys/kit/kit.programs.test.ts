@@ -7,7 +7,7 @@ import { restoreCutoverStateFromKit } from "../../../scripts/keys/kit/cutover";
 import { readSecrets } from "../../../scripts/keys/kit/secrets";
 import { readRecoveryKitStatus } from "../../../scripts/keys/kit/status";
 import { fillMissingSecrets } from "../../../scripts/keys/secrets/fill";
-import { openConsulOnlyClaimClient } from "../../../scripts/procedure/open-claims";
+import { connectToProcedureClaimStore } from "../../../scripts/procedure/open-claims";
 import { connect } from "../../../scripts/systems/connect";
 import { ConsulCluster } from "../../../scripts/systems/consul/cluster";
 import { request, requireStatus200 } from "../../../scripts/systems/http";
@@ -174,7 +174,7 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
   });
 
   test("no kit is written while a deploy is running, or if the output file already exists", async () => {
-    const deploy = await openConsulOnlyClaimClient(as("operator")).takeForDeploy(["foundation"]);
+    const deploy = await connectToProcedureClaimStore(as("operator")).takeForDeploy(["foundation"]);
     const refused = await create().finally(() => deploy.release());
     expect([refused.status, refused.errorOutput]).toEqual([1, expect.stringContaining("a deploy")]);
     put("../kit.age", "an earlier kit");

@@ -8,10 +8,6 @@ import { expectTranscript } from "../../command/support/transcript";
 import { environment } from "../../jobs/support/example-environment";
 import { NomadDouble } from "../../migration/cutover/support/nomad-double";
 import { ConsulDouble, OWNER, TOKEN } from "./consul-double";
-import { createProgram } from "../../../scripts/registry";
-
-// The registry connects the claims to the cutover's ledger.
-createProgram(() => environment);
 
 /** Patterns for the output that differs from run to run. */
 const CHANGING = [

@@ -16,7 +16,6 @@ import { RESTORED_DATA_DEFECT_KINDS } from "./verify/damage";
 import { discardRestoreFolders, startJobsAfterRestore, undoInPlaceRestore } from "./actions/follow-up-actions";
 import { printLiveDatabaseFingerprint } from "./actions/fingerprint-action";
 import { printBackupList } from "./actions/list-action";
-import { parseTargetNodeAndTime } from "./actions/time-options";
 import { createRestoreClients, type RestoreClients } from "./restore-access";
 import { runRestoreCommand, type RestoreOptions } from "./actions/restore-action";
 import type { RestoreCommandContext } from "./context";
@@ -29,13 +28,13 @@ interface RestoreDependencies extends CommandIo {
   readonly reports?: string;
 }
 
-const BACKUP_FLAGS = "--node --to --from --take-over --plan --json";
+const BACKUP_FLAGS = "--node --from --take-over --plan --json";
 const RECOVERY_POINT_FLAGS = "--at --snapshot --time --accept-damage";
 const RESTORE_MODES = {
   "--undo [--confirm --take-over --yes --plan]": "writes",
   "--volume [--at --snapshot --from --confirm --take-over --plan]": "writes",
   "--start [--confirm --yes --plan]": "writes",
-  "--discard-old [--beside --node --to --confirm --take-over --plan]": "writes",
+  "--discard-old [--beside --node --confirm --take-over --plan]": "writes",
   [`--in-place [${RECOVERY_POINT_FLAGS} --confirm --yes ${BACKUP_FLAGS}]`]: "writes",
   [`--rehearse [${BACKUP_FLAGS}]`]: "writes",
   [`[--beside ${RECOVERY_POINT_FLAGS} ${BACKUP_FLAGS}]`]: "writes",
@@ -86,11 +85,6 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
         'exactly this time, with its zone: "2026-11-26T03:00:00Z" (default: the newest recovery point)',
       )
       .option("--node <node>", "the app node to restore on (default: the data node; with --rehearse, the backup node)")
-      .addOption(
-        new Option("--to <time|node>", "the former name of --time and --node")
-          .argParser((value: string, earlier: readonly string[] = []) => [...earlier, value])
-          .hideHelp(),
-      )
       .option("--from <place>", "local (the node with the newest backups), a node name, or s3", "local")
       .option("--beside", "restore into a folder alongside the volumes (default)")
       .option(
@@ -135,8 +129,8 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
           `2 no such recovery point or another error, 130 interrupted.`,
       )
       .action(
-        act((given, flags: RestoreFlags) => {
-          const options = parseRestoreFlags(flags, given.env);
+        act((given, options: RestoreOptions) => {
+          validateRestoreOptions(options, given.env);
           const context = { ...given, yes: options.yes || options.confirm === given.env.name };
           if (options.volume !== undefined) return restoreServiceVolume(context, options.volume, options);
           if (options.undo) return undoInPlaceRestore(context, options);
@@ -154,29 +148,20 @@ export function restoreCommands(environment: () => Environment, io: RestoreDepen
   ];
 }
 
-type RestoreFlags = Omit<RestoreOptions, "to" | "toTime"> & {
-  readonly to?: readonly string[];
-  readonly time?: string;
-  readonly node?: string;
-};
-
-/**
- * Parses the flags of `data restore`, and rejects flags such as `--at` if a target time is also given. Commander's
- * conflict check cannot do this, because `--to` takes either a time or a node, and only a time conflicts.
- */
-function parseRestoreFlags({ to, time, node, ...flags }: RestoreFlags, { nodes }: Environment): RestoreOptions {
-  const names = nodes.map(({ name }) => name);
-  const options = { ...flags, ...parseTargetNodeAndTime(to ?? [], names, { time, node }) };
-  const { at, rehearse, undo, start, discardOld, toTime } = options;
-  const others = { "--at": at, "--rehearse": rehearse, "--undo": undo, "--start": start, "--discard-old": discardOld };
-  const [other] = Object.entries(others).find(([, given]) => given !== undefined) ?? [];
-  if (toTime !== undefined && other !== undefined)
+function validateRestoreOptions({ at, time, node }: RestoreOptions, { nodes }: Environment): void {
+  if (at !== undefined && time !== undefined)
     throw new ProblemError(
       "conflicting-time",
-      { other },
-      `--time cannot be used with ${other}. Nothing was changed.\nFix: remove one of them`,
+      { other: "--at" },
+      "--time cannot be used with --at. Nothing was changed.\nFix: remove one of them",
     );
-  return options;
+  const names = nodes.map(({ name }) => name);
+  if (node !== undefined && !names.includes(node))
+    throw new ProblemError(
+      "no-such-destination",
+      { value: node },
+      `--node ${node}: there is no such app node.\nFix: give ${names.join(" or ")}`,
+    );
 }
 
 const RESTORE_HELP = `

@@ -11,18 +11,10 @@ import { quoteValue } from "../../command/plain-text";
 
 export interface ObservedProceduresInProgress {
   readonly claims: QueryResult<readonly ProcedureClaimStatus[]>;
-  /**
-   * The error from reading the cutover's event log, if that failed. Without that log, an unfinished cutover that holds
-   * no Consul lock cannot be detected.
-   */
-  readonly ledgerError?: string;
 }
 
 export async function readProceduresInProgress(connection: Connection): Promise<ObservedProceduresInProgress> {
-  let ledgerError: string | undefined;
-  const asReader = { ...connection, nomad: () => connection.nomad("reader") };
-  const claims = await tryQuery(() => connectToProcedureClaimStore(asReader, (line) => (ledgerError = line)).inspect());
-  return { claims, ledgerError };
+  return { claims: await tryQuery(() => connectToProcedureClaimStore(connection).inspect()) };
 }
 
 export function findIncompleteProcedureProblems(

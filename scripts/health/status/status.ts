@@ -192,7 +192,7 @@ export function assembleStatus(
   results: StatusQueryResults,
 ): PlatformStatus {
   const { backup, continuousBackup, storage, kit, trading, agent, release, feeds, ends, claims } = results;
-  const { ledgerError, appImagesError, releaseHistoryError, pages, positions, marketData: report } = results;
+  const { appImagesError, releaseHistoryError, pages, positions, marketData: report } = results;
   const marketData = "error" in report ? report : report.value && { value: deriveMarketDataStatus(report.value, at) };
   const market = findMarketDataStatusProblems(marketData, environment);
   const jobs = assessJobs(platform);
@@ -225,7 +225,6 @@ export function assembleStatus(
     ...(nomadAnswers ? market.unchecked : []),
     ...("value" in storage ? listUnmeasuredDisks(storage.value, help) : []),
     ...unreadCertificates.map((name) => `${name} could not be read`),
-    ...(nomadAnswers && ledgerError ? [ledgerError] : []),
     ...(nomadAnswers && appImagesError ? [appImagesError] : []),
     // Report an error reading the release history only if the command locks, which are in the same Consul folder, could
     // be read. Otherwise one Consul outage or missing token would be reported twice.

@@ -13,7 +13,7 @@ import { errorMessage } from "../../command/format";
 import type { CommandIo } from "../../command/io";
 import { declareModes } from "../../command/modes";
 import { withLocks } from "../../procedure/lock-lifetime";
-import { openConsulOnlyClaimClient } from "../../procedure/open-claims";
+import { connectToProcedureClaimStore } from "../../procedure/open-claims";
 import { createCommandActionFactory, type CommandContext } from "../../systems/command-context";
 import { SecretValueSource, formatInputFileName, type SecretValueSourceDependencies } from "../secrets/value-source";
 import { validateAgeRecipients, decryptWithAge, parseIdentities, type EncryptionKey } from "./age";
@@ -123,7 +123,7 @@ export function recoveryKitCommand(environment: () => Environment, io: RecoveryK
       run(async ({ env, connection, write, logError, now }, file: string, flags: { recipient?: string[] }) => {
         requireUnusedOutputPath(file);
         const lock = await chooseEncryptionKey(flags.recipient ?? []);
-        const claim = () => openConsulOnlyClaimClient(connection, logError).take("kit");
+        const claim = () => connectToProcedureClaimStore(connection, logError).take("kit");
         const kit = await withLocks({ claim }, () => collectRecoveryKitContents(connection, now()));
         await writeRecoveryKit(file, kit, lock);
         saveRecoveryKitDigests(kit);

@@ -35,7 +35,7 @@ import { DATA_PLANE_JOBS, JOBS } from "../../../../contracts/services";
 interface FollowUpFlags {
   readonly plan?: boolean;
   readonly confirm?: string;
-  readonly to?: string;
+  readonly node?: string;
   readonly takeOver?: string;
 }
 
@@ -294,19 +294,19 @@ export async function discardRestoreFolders(
   context: RestoreCommandContext,
   {
     confirm,
-    to = context.env.dataPlane.node,
+    node = context.env.dataPlane.node,
     beside = false,
     takeOver,
     plan,
   }: FollowUpFlags & { readonly beside?: boolean },
 ): Promise<number> {
   const { env, access, write } = context;
-  const machine = access.machine(to);
-  const { volumesRoot } = env.nodes.find(({ name }) => name === to)!;
+  const machine = access.machine(node);
+  const { volumesRoot } = env.nodes.find(({ name }) => name === node)!;
   const what = beside ? "beside" : "all";
-  const nothing = `There is no restore data to delete on ${to}.`;
+  const nothing = `There is no restore data to delete on ${node}.`;
   const consequence =
-    `On ${to}, this permanently deletes all restore folders, including those of --beside` +
+    `On ${node}, this permanently deletes all restore folders, including those of --beside` +
     (beside
       ? "."
       : ", and the old volumes that --in-place and --undo replaced. Earlier restores can then no longer be undone.");
@@ -316,7 +316,7 @@ export async function discardRestoreFolders(
     return printPlan(context, listed.length > 0 ? [consequence, ...listed] : [nothing]);
   }
   requireConfirmed(context, confirm, consequence);
-  const { run, mutex } = createRestoreRunWithNodeLock(context, to, takeOver);
+  const { run, mutex } = createRestoreRunWithNodeLock(context, node, takeOver);
   const lines = await withLocks({ mutex }, () => {
     context.markChanged();
     return runScript(machine, prefixScriptWithLockCheck(run, buildDiscardOldDataScript(volumesRoot, what)), {

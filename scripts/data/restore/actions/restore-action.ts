@@ -18,7 +18,7 @@ import { matchPostgresImage, type PostgresImageMatch } from "../plan/postgres-im
 import { RESTORE_CONSUL_LOCK_ID, runRestore } from "../procedure";
 import { maxRestoreDowntime, type RestoreJobClient } from "../swap/jobs";
 import { inspectJobs, inspectNodes } from "../plan/inspection";
-import { parseTimeOrAge, parseRecoveryTime, type TargetNodeAndTime } from "./time-options";
+import { parseTimeOrAge, parseRecoveryTime } from "./time-options";
 import { planRestore } from "../plan/plan";
 import { chooseRestorePoint, requireTargetIsNewestRecoveryPoint, type RestorePointSelector } from "../select/points";
 import { findBackups, readManifests } from "../select/points-source";
@@ -40,8 +40,10 @@ import {
   type UnreachableNode,
 } from "../types";
 
-export interface RestoreOptions extends TargetNodeAndTime {
+export interface RestoreOptions {
   readonly at?: string;
+  readonly time?: string;
+  readonly node?: string;
   readonly snapshot?: string;
   readonly from: string;
   readonly beside?: boolean;
@@ -159,7 +161,7 @@ async function inspectAndPlan(
     inspectNodes(env, access, signal),
     mode === "in-place" ? inspectJobs(access, signal) : undefined,
   ]);
-  const destination = options.to ?? env.dataPlane.node;
+  const destination = options.node ?? env.dataPlane.node;
   const proven = mode === "in-place" ? listVerifiedRestoreRecords(nodes, destination) : [];
   const { point, from, manifest } =
     findRestoreRecord(proven, selector.snapshot, selector.to, accept) ??
@@ -207,18 +209,18 @@ async function inspectAndPlan(
 
 function chooseTargetNode(
   env: Pick<Environment, "dataPlane">,
-  { to }: RestoreOptions,
+  { node }: RestoreOptions,
   mode: RestoreMode,
   from: BackupRepositoryLocation,
 ): string {
-  return to ?? (mode === "rehearse" && from.kind === "local" ? from.node : env.dataPlane.node);
+  return node ?? (mode === "rehearse" && from.kind === "local" ? from.node : env.dataPlane.node);
 }
 
 /**
  * Parses the options that select a recovery point, before any connection is made.
  * @throws Error for an invalid time or id
  */
-function parseSelector({ at, toTime, snapshot }: RestoreOptions, now: Date, gvfx: string): RestorePointSelector {
+function parseSelector({ at, time, snapshot }: RestoreOptions, now: Date, gvfx: string): RestorePointSelector {
   if (snapshot !== undefined && !/^[0-9a-f]{4,64}$/.test(snapshot))
     throw new Error(
       `--snapshot ${snapshot} is not a restore point id: give at least four of its hex digits; see: ${gvfx} data backups`,
@@ -227,9 +229,7 @@ function parseSelector({ at, toTime, snapshot }: RestoreOptions, now: Date, gvfx
     at: at === undefined ? undefined : parseTimeOrAge(at, now),
     // With `--snapshot`, accept a future time: a backup taken with a wrong clock can be dated in the future.
     to:
-      toTime === undefined
-        ? undefined
-        : parseRecoveryTime(toTime, snapshot === undefined ? now : FAR_FUTURE_RECOVERY_TIME),
+      time === undefined ? undefined : parseRecoveryTime(time, snapshot === undefined ? now : FAR_FUTURE_RECOVERY_TIME),
     snapshot,
   };
 }
