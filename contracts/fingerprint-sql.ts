@@ -4,7 +4,7 @@
  * row.
  *
  * Two Convex storage layouts are supported. The real backend stores every revision of every document in `documents`
- * (get-convex/convex-backend, crates/postgres), and the newest revision counts unless it is a deletion. The lab's test
+ * (get-convex/convex-backend, crates/postgres), and the newest revision counts unless it is a deletion. The test
  * double uses one relation per table.
  */
 import { CONVEX_BUCKETS } from "./services";

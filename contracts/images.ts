@@ -26,7 +26,7 @@ export const IMAGE_ROLES = [
   ...METRICS_ROLES,
 ] as const;
 export type ImageRole = (typeof IMAGE_ROLES)[number];
-/** The role of the image of a block in `services`. See service-images.ts. */
+/** The role of the image of a block in `services`. See environments/service-images.ts. */
 export type ServiceImageRole = `svc-${string}`;
 export type LockRole = ImageRole | ServiceImageRole;
 
@@ -189,3 +189,7 @@ export function nodePlatform({
 }): string {
   return /arm64|aarch64/.test(versions.nomad.url) ? "linux/arm64" : "linux/amd64";
 }
+
+/** Matches `repository[:tag][@digest]`, and captures the three parts. */
+export const IMAGE_NAME_PATTERN =
+  /^((?:[a-z0-9][a-z0-9.-]*:\d+\/)?[a-z0-9][a-z0-9._-]*(?:\/[a-z0-9][a-z0-9._-]*)*)(?::(\w[\w.-]{0,127}))?(?:@(sha256:[0-9a-f]{64}))?$/;

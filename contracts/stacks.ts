@@ -3,11 +3,4 @@
  * reads the manifest (scripts/systems/terraform/manifest.ts).
  */
 export const STACK_IDS = ["foundation", "data-plane", "app", "cutover"] as const;
-
-/** The platform's stacks, after the stack that creates the machines of a local test cluster (lab). */
-export const RESERVED_STACK_IDS: readonly string[] = ["lab", ...STACK_IDS];
-
-/** Returns whether the project's main.ts declares a stack, rather than the platform. */
-export function isOwnStack(stack: string): boolean {
-  return !RESERVED_STACK_IDS.includes(stack);
-}
+export const isOwnStack = (stack: string): boolean => !["lab", ...STACK_IDS].includes(stack); // TEMPORARY: import it from environments/sandbox

@@ -1,6 +1,6 @@
 /**
  * The pinned versions of Nomad, Consul and Tailscale, the oldest trusted ones, and the upgrades that HashiCorp supports.
- * Defaults, the lab and the tests derive from this file. A Dockerfile or a workflow cannot import it, so a test compares
+ * Defaults and tests derive from this file. A Dockerfile or a workflow cannot import it, so a test compares
  * their copies with it.
  */
 
@@ -13,7 +13,7 @@ export const PINNED_VERSIONS = {
 
 export type PinnedProgram = keyof typeof PINNED_VERSIONS;
 
-/** Official images of the pinned versions, from which the lab takes its programs. */
+/** Official images of the pinned versions, from which tests take their programs. */
 export const PINNED_IMAGES: Readonly<Record<PinnedProgram, string>> = {
   nomad: `hashicorp/nomad:${PINNED_VERSIONS.nomad}`,
   consul: `hashicorp/consul:${PINNED_VERSIONS.consul}`,

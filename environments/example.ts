@@ -1,6 +1,6 @@
 /**
  * Two example environments on one tailnet, with Vault, separate Consul servers and a third Nomad server (witness) on
- * Vultr. The lab, the docs and the tests build on this file, so editing production.ts or staging.ts affects none of
+ * Vultr. The docs and the tests build on this file, so editing production.ts or staging.ts affects none of
  * them. Its exports include every default, so that other files can extend them with an object spread.
  */
 import { AGENT_PROGRAMS } from "../contracts/versions";

@@ -5,6 +5,7 @@ import { decodeTextBytes } from "../contracts/text-file";
 import { compileSources, runModuleScript, SourceError, createModuleScript } from "./compile.cjs";
 import { SOURCE_ROOT } from "./source-root";
 import type { Environment } from "./schema";
+import { SANDBOX } from "./sandbox";
 
 const PACKAGE = "tv-goldviewfx-platform";
 
@@ -12,10 +13,9 @@ const ALIASES: Readonly<Record<string, string>> = {
   // Of the root export, an environment needs only the examples. The rest would load cdktf into every command.
   [PACKAGE]: resolve(SOURCE_ROOT, "environments/example.ts"),
   ...Object.fromEntries(
-    ["constructs", "contracts", "environments", "stacks", "package.json"].map((path) => [
-      `${PACKAGE}/${path}`,
-      resolve(SOURCE_ROOT, path),
-    ]),
+    ["constructs", "contracts", "environments", "stacks", "package.json", ...(SANDBOX ? [SANDBOX.name] : [])].map(
+      (path) => [`${PACKAGE}/${path}`, resolve(SOURCE_ROOT, path)],
+    ),
   ),
 };
 

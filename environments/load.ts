@@ -4,11 +4,6 @@ import { dirname, join, relative, resolve } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { ProblemError } from "../contracts/problem";
 import { isEnvironmentFilePath, readEnvironmentFile, resolveEnvironmentPaths } from "./from-file";
-import { lab, labLegacyOnServer1, labWithEgress, labWithoutTailnet, labWithoutServer1 } from "../lab/environments/lab";
-import { labWithBrowser } from "../lab/environments/lab-browser";
-import { labExistingMachines } from "../lab/environments/lab-existing";
-import { labWithMarketDataInConvex } from "../lab/environments/lab-market-data";
-import { labRebuilt, labWithS3, labWitnessLeft } from "../lab/environments/lab-s3";
 import { DEFAULT_ENVIRONMENT } from "./output";
 import { EnvironmentError, parseEnvironment, type EnvironmentParser } from "./parse";
 import { findPlaceholders } from "./placeholders";
@@ -25,6 +20,8 @@ import { findSharedMachines, hasFirstClaim, type MachineClaim, parseMachineClaim
 import { staging } from "./staging";
 import { findSynthRequest } from "./synth-request";
 import { withDefaults } from "./with-defaults";
+import { loadSandboxEnvironments } from "./add-ons";
+import { findSandbox } from "./sandbox";
 
 /**
  * The environment in production.ts: its default export, or its `production` export if the operator's version has no
@@ -39,23 +36,15 @@ function selectProductionExport(exported: {
   return exported.default ?? exported.production!;
 }
 
-const ENVIRONMENTS: Readonly<Record<string, EnvironmentFile>> = { production, staging, lab };
-/**
- * Variants of the lab, which can be selected by name but are not listed as environments. All share the lab's name and
- * Terraform state, except "lab-legacy-on-server-1" and "lab-existing-machines", which are separate labs.
- */
-const LAB_VARIANTS: Readonly<Record<string, EnvironmentFile>> = {
-  "lab-without-server-1": labWithoutServer1,
-  "lab-legacy-on-server-1": labLegacyOnServer1,
-  "lab-without-tailnet": labWithoutTailnet,
-  "lab-with-egress": labWithEgress,
-  "lab-market-data-in-convex": labWithMarketDataInConvex,
-  "lab-with-browser": labWithBrowser,
-  "lab-with-s3": labWithS3,
-  "lab-rebuilt": labRebuilt,
-  "lab-witness-left": labWitnessLeft,
-  "lab-existing-machines": labExistingMachines,
-};
+/** The environments that a sandbox registers. */
+export interface SandboxEnvironments {
+  readonly listed: Readonly<Record<string, EnvironmentFile>>;
+  /** Environments that can be selected but are not listed. Their `name` may differ from their key. */
+  readonly variants: Readonly<Record<string, EnvironmentFile>>;
+}
+
+const { listed = {}, variants = {} } = loadSandboxEnvironments<SandboxEnvironments>() ?? {};
+const ENVIRONMENTS: Readonly<Record<string, EnvironmentFile>> = { production, staging, ...listed };
 
 export { DEFAULT_ENVIRONMENT };
 
@@ -83,7 +72,12 @@ export function getGvfxEnvValue(name: string): string {
 
 /** Returns the path of the file that defines the named environment. */
 export function environmentFilePath(name: string): string {
-  return files.get(name) ?? `environments/${name}.ts`;
+  return files.get(name) ?? registeredFilePath(name);
+}
+
+function registeredFilePath(name: string): string {
+  const sandbox = findSandbox(ENVIRONMENTS[name] ?? variants[name] ?? {});
+  return sandbox ? `${sandbox.name}/environments/${name}.ts` : `environments/${name}.ts`;
 }
 
 /**
@@ -126,9 +120,9 @@ export function localEnvironmentFileName(name: string): string {
  * @throws ProblemError if the name is in use
  */
 export function requireUnusedEnvironmentName(name: string): void {
-  const known = { ...ENVIRONMENTS, ...LAB_VARIANTS };
+  const known = { ...ENVIRONMENTS, ...variants };
   if (!Object.hasOwn(known, name) || isExample(known[name])) return;
-  const [local, other] = [localEnvironmentFileName(name), `environments/${known[name].lab ? "lab" : name}.ts`];
+  const [local, other] = [localEnvironmentFileName(name), registeredFilePath(findSandbox(known[name])?.name ?? name)];
   const fix = existsSync(local)
     ? `keep one: delete or rename ${local}, or restore the example ${other} from git`
     : `go on with ${other} (npm start names the next step), restore its example from git, or choose another --name`;
@@ -178,7 +172,7 @@ function loadLocalFile(name: string, parse: EnvironmentParser): Environment {
 }
 
 function loadRegistered(name: string, parse: EnvironmentParser): Environment {
-  const known = { ...ENVIRONMENTS, ...LAB_VARIANTS };
+  const known = { ...ENVIRONMENTS, ...variants };
   if (!Object.hasOwn(known, name))
     throw new ProblemError(
       "no-environment",
@@ -187,7 +181,7 @@ function loadRegistered(name: string, parse: EnvironmentParser): Environment {
         `Nothing was done.\nFix: GVFX_ENV=${DEFAULT_ENVIRONMENT}`,
     );
   const environment = parse(name, known[name]);
-  if (environment.name !== name && !Object.hasOwn(LAB_VARIANTS, name))
+  if (environment.name !== name && !Object.hasOwn(variants, name))
     throw new EnvironmentError(name, [
       {
         path: "name",
@@ -244,7 +238,7 @@ function requireNothingShared(environment: Environment, label: string, names: re
 }
 
 /**
- * Throws if an environment names a machine, the Consul keys or a tailnet tag of another environment. Labs and the
+ * Throws if an environment names a machine, the Consul keys or a tailnet tag of another environment. Sandboxes and the
  * shipped examples have no real machines.
  * @param purpose "load" accepts a machine of which neither is the evident owner, so that both can still halt trading
  * @param file the environment's file, unless it is a registered one

@@ -2,6 +2,7 @@
 import type { Environment } from "./schema";
 import type { ValidationFinding } from "./schema/finding";
 import { valueAtFieldPath } from "./schema/paths";
+import { isDisposableEnvironment } from "./sandbox";
 
 export type SafeguardId = keyof NonNullable<Environment["declined"]>;
 
@@ -78,15 +79,14 @@ export function listUndecidedSafeguards(env: Pick<Environment, "declined">): Mis
 
 /**
  * Refuses a safeguard that is both configured and declined, because the leftover reason would turn its checks off.
- * A lab is exempt: its variants add a bucket or an egress to a base that declines them.
+ * A sandbox is exempt: its variants add a bucket or an egress to a base that declines them.
  */
 export function validateDeclinedSafeguards(env: Environment): ValidationFinding[] {
-  return SAFEGUARD_IDS.filter((id) => !env.lab && env.declined?.[id] !== undefined && isConfigured(env, id)).map(
-    (id) => ({
-      path: `declined.${id}`,
-      message: `declines the ${SAFEGUARDS[id].name}, but ${SAFEGUARDS[id].setting?.field} configures it: remove one of them`,
-    }),
-  );
+  if (isDisposableEnvironment(env)) return [];
+  return SAFEGUARD_IDS.filter((id) => env.declined?.[id] !== undefined && isConfigured(env, id)).map((id) => ({
+    path: `declined.${id}`,
+    message: `declines the ${SAFEGUARDS[id].name}, but ${SAFEGUARDS[id].setting?.field} configures it: remove one of them`,
+  }));
 }
 
 /** Returns whether the operator has chosen that Nomad's servers accept RPC without TLS, for other clients. */

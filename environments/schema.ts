@@ -1,5 +1,6 @@
 /** Schema of an environment, which holds every setting that an operator controls. */
 import * as z from "zod";
+import { loadSandboxSettings } from "./add-ons";
 import { appSchema } from "./schema/app";
 import {
   appNodeSchema,
@@ -17,7 +18,6 @@ import type { defaultsFor } from "./schema/defaults";
 import { egressSchema } from "./schema/egress";
 import { dnsLabel, duration, machineName, withExample } from "./schema/fields";
 import { gatewaySchema } from "./schema/gateway";
-import { labSchema } from "../lab/environments/schema";
 import { leaseSchema } from "./schema/lease";
 import { alertsSchema, terraformBackendSchema, cutoverSchema, legacyHostSchema } from "./schema/operations";
 import { patchesSchema, waiversSchema } from "./schema/patches";
@@ -36,10 +36,16 @@ import {
 import { servicesSchema } from "./schema/services";
 import { tailnetSchema } from "./schema/tailnet";
 
+/** The schemas of the sections that add-ons define. An add-on declares its own by merging into this interface. */
+// oxlint-disable-next-line typescript/no-empty-object-type
+export interface AddOnSections {}
+
+const addOnSections = loadSandboxSettings<{ sections: AddOnSections }>()?.sections ?? ({} as AddOnSections);
+
 export const environmentSchema = z.strictObject({
   /** Environment name. Default paths, the Nomad namespace and the tag prefix derive from it. */
   name: dnsLabel("production"),
-  /** Sets `prevent_destroy` on stateful and singleton resources. Disable it only in a lab. */
+  /** Sets `prevent_destroy` on stateful and singleton resources. Disable it only for disposable machines. */
   protect: z.boolean(),
   /** Refuses to deploy an image without a digest. Must be true while `protect` is. */
   requireImageDigests: z.boolean(),
@@ -150,8 +156,7 @@ export const environmentSchema = z.strictObject({
   legacy: legacyHostSchema,
   dataMove: dataMoveSchema,
   cutover: cutoverSchema,
-  /** Creates the machines as local containers. Omit it for real machines. */
-  lab: labSchema.optional(),
+  ...addOnSections,
 });
 
 /** A validated environment, with durations, sizes and ports parsed into Duration, Size and Port. */
@@ -167,8 +172,6 @@ type OptionalIn<T, Defaults> = T extends readonly (infer Item)[]
         [K in keyof T & keyof Defaults]?: OptionalIn<T[K], Defaults[K]>;
       }
     : T;
-/** The `lab` section of an environment. */
-export type Lab = NonNullable<Environment["lab"]>;
 export type AppNode = Environment["nodes"][number];
 /** Returns the app node that is not the data node. It stores the backups and the metrics. */
 export function getBackupNode({ nodes, dataPlane }: Pick<Environment, "nodes" | "dataPlane">): AppNode {

@@ -6,6 +6,7 @@ import { DEFAULT_ENVIRONMENT } from "./output";
 import type { EnvironmentFile } from "./schema";
 import type { ValidationFinding } from "./schema/finding";
 import { withDefaults } from "./with-defaults";
+import { isDisposableEnvironment } from "./sandbox";
 
 /** An environment's machines, and the evidence that it owns them. */
 export interface MachineClaim {
@@ -49,7 +50,6 @@ const machineSchema = z.object({
 /** Only the fields that a claim needs, so that an environment with an error elsewhere keeps its machines. */
 const claimSchema = z.object({
   name: z.string(),
-  lab: z.undefined().optional(),
   nodes: z.array(machineSchema),
   witness: machineSchema,
   tailnet: z.object({ controlServer: z.string().optional() }).optional(),
@@ -82,13 +82,13 @@ const holdingsSchema = z.object({
 });
 
 /**
- * Returns the claim of an environment or of a file's content; undefined for a lab, and if its machines cannot be read.
+ * Returns the claim of an environment or of a file's content; undefined for a sandbox, and if its machines cannot be read.
  * @param folder the folder to which the environment's paths are relative
  */
 export function parseMachineClaim(file: string, content: unknown, folder: string): MachineClaim | undefined {
   const complete = withDefaults(content as EnvironmentFile);
   const { data } = claimSchema.safeParse(complete, { jitless: true });
-  if (!data) return undefined;
+  if (!data || isDisposableEnvironment(complete)) return undefined;
   const held = holdingsSchema.safeParse(complete, { jitless: true }).data;
   const { name, nodes, witness, tailnet, nomad, backend } = data;
   return {

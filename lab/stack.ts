@@ -23,8 +23,8 @@ import { legacyMachine, registryMachine } from "./constructs/outside";
 import { configureBackend } from "../constructs/state/backend";
 import { PlatformStack } from "../constructs/state/platform-stack";
 import { hasTailnet } from "../constructs/tailnet/policy";
-import type { Environment, Lab } from "../environments/schema";
-import { LAB_PUBLIC_HOSTNAME } from "./environments/schema";
+import type { Environment } from "../environments/schema";
+import { LAB_PUBLIC_HOSTNAME, type Lab } from "./environments/schema";
 
 export interface LabStackProps {
   readonly environment: Environment;

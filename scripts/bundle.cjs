@@ -32,6 +32,8 @@ const SOURCES = [
   "package.json",
   "package-lock.json",
 ];
+const APP_SOURCES = ["scripts/bundle.cjs", "scripts/bundle-paths.cjs", "lab"];
+const CLI_SOURCES = ["scripts", "images", "migration", "lab"];
 
 /** Returns whether an entry point is the platform's main.ts or a project's. */
 const isApp = (entry) => entry === "main.ts" || entry.startsWith("..");
@@ -48,10 +50,7 @@ function sourceFiles(entry) {
       else if (/\.(ts|mjs|cjs|json|sh|awk|css|html)$/.test(item.name)) files.push(child);
     }
   };
-  for (const source of [
-    ...SOURCES,
-    ...(isApp(entry) ? ["scripts/bundle.cjs", "scripts/bundle-paths.cjs"] : ["scripts", "images"]),
-  ]) {
+  for (const source of [...SOURCES, ...(isApp(entry) ? APP_SOURCES : CLI_SOURCES)]) {
     if (!existsSync(join(root, source))) continue;
     if (/\.[a-z]+$/.test(source)) files.push(source);
     else walk(source);

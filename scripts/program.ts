@@ -1,11 +1,11 @@
-/** The core gvfx commands, which operate the platform. registry.ts adds the lab, drill and migration commands. */
+/** The core gvfx commands, which operate the platform. registry.ts adds the others. */
 import { Command } from "commander";
 import type { EnvironmentParser } from "../environments/parse";
 import type { Environment } from "../environments/schema";
 import { version } from "../package.json";
 import { acceptanceCommands } from "./health/acceptance/command";
 import { alertsCommand } from "./health/alerts/command";
-import { dataCommand } from "./data/command";
+import { dataCommand, type CommandSection } from "./data/command";
 import { deployCommand } from "./deploy/command";
 import { initCommand } from "./deploy/init/command";
 import { explainFailedDeploymentCommand } from "./deploy/why/command";
@@ -32,7 +32,7 @@ export type EnvironmentLoader = (parse?: EnvironmentParser) => Environment;
 
 /** Additional gvfx commands, grouped by the section of `--help` in which they appear. */
 export interface ExtraCommandsByHelpSection {
-  readonly data?: readonly Command[];
+  readonly data?: readonly CommandSection[];
   readonly migration?: readonly Command[];
   readonly development?: readonly Command[];
 }

@@ -1,29 +1,33 @@
-/** Assembles the complete gvfx CLI from the core, lab, drill, generator and migration commands. */
+/** Assembles the complete gvfx CLI: the core, the commands that are rarely used, and those of the add-ons. */
 import type { Command } from "commander";
-import { docsCommand, generateDocsPages, type DocsPageGenerator } from "../lab/docs/command";
+import { RUNS_IN_SOURCE_CHECKOUT } from "../environments/source-root";
+import { COMMAND_ADD_ONS } from "./add-ons";
+import { UserError } from "./command/errors";
 import { renderCommand } from "./deploy/render/command";
-import { requireSourceCheckout } from "./command/invocation";
-import { acceptanceDrillCommands } from "./drill/acceptance/command";
-import { drillCommand } from "../lab/drills/command";
-import { createLabCommand } from "../lab/commands/command";
-import { migrationCliExtension } from "../migration/extension";
-import { createCoreProgram, type EnvironmentLoader, type ExtraCommandsByHelpSection } from "./program";
-
-export function renderDocs(program: Command): ReturnType<typeof generateDocsPages> {
-  const generators: DocsPageGenerator[] = [];
-  generators.push(migrationCliExtension.pages);
-  return generateDocsPages(program, generators);
-}
+import { drillCommand } from "./drill/command";
+import { createCoreProgram, type EnvironmentLoader } from "./program";
 
 export function createProgram(environment: EnvironmentLoader): Command {
-  const [lab, docs, drill] = [createLabCommand(), docsCommand(() => renderDocs(program)), drillCommand()];
-  for (const command of [lab, docs, ...drill.commands])
-    command.hook("preAction", (_, action) => requireSourceCheckout(action));
-  for (const command of acceptanceDrillCommands(environment)) drill.addCommand(command);
-  const optional: ExtraCommandsByHelpSection = {
-    ...migrationCliExtension.createCommands(environment),
-    development: [lab, drill, renderCommand(environment), docs],
-  };
-  const program: Command = createCoreProgram(environment, optional);
-  return program;
+  const drill = drillCommand(environment);
+  const added = COMMAND_ADD_ONS.flatMap((addOn) => addOn.load()?.createCommands(environment, drill) ?? []);
+  return createCoreProgram(environment, {
+    data: added.flatMap(({ data = [] }) => data),
+    migration: added.flatMap(({ migration = [] }) => migration),
+    development: [...added.flatMap(({ development = [] }) => development), drill, renderCommand(environment)],
+  });
+}
+
+/** @throws UserError if the arguments name a command whose folder this installation lacks */
+export function requireCommandInstalled(args: readonly string[]): void {
+  for (const { folder, commands, load } of COMMAND_ADD_ONS) {
+    const command = commands.find((line) => line.split(" ").every((word, at) => word === args[at]));
+    if (command === undefined || load()) continue;
+    const fix = RUNS_IN_SOURCE_CHECKOUT
+      ? `restore the folder from git; \`git log -1 -- ${folder}\` names the commit that deleted it`
+      : `clone the platform's repository, and run there: npm ci && npm run gvfx -- ${command}`;
+    throw new UserError(
+      `gvfx ${command} needs the platform's folder ${folder}/, which ${RUNS_IN_SOURCE_CHECKOUT ? "has been deleted" : "the npm package does not contain"}\n` +
+        `Nothing was done.\nFix: ${fix}`,
+    );
+  }
 }

@@ -15,11 +15,12 @@ import { readCaFile, readEnvironmentImageLock, readKeyRotationFile } from "../en
 import { findPlaceholders } from "../environments/placeholders";
 import type { Environment } from "../environments/schema";
 import { listEnvironmentWarnings } from "../environments/warnings";
+import { loadSandboxStack } from "./add-ons";
 import { AppStack } from "./app";
 import { CutoverStack } from "./cutover";
 import { DataPlaneStack } from "./data-plane";
 import { FoundationStack } from "./foundation";
-import { LabStack } from "../lab/stack";
+import { isDisposableEnvironment } from "../environments/sandbox";
 
 /** The platform's stacks, in deployment order. Each accepts further resources. */
 export interface PlatformStacks {
@@ -43,11 +44,17 @@ export function declareStacks(
   // A review also ignores the arguments, because an app may pass the content of those files.
   const review = findReviewContext(app);
   if (review) [images, rotation] = [review.images, INITIAL_KEY_ROTATION_STATE];
-  // A lab has a fifth stack, which creates its machines.
-  const lab = environment.lab && new LabStack(app, "lab", { environment, lab: environment.lab });
+  const sandbox = isDisposableEnvironment(environment)
+    ? loadSandboxStack()!.declareMachines(app, environment)
+    : undefined;
   const ca = review ? undefined : readCaFile(environment);
-  const foundation = new FoundationStack(app, "foundation", { environment, rotation, lab: lab?.login, deployed: !!ca });
-  if (lab) foundation.addDependency(lab);
+  const foundation = new FoundationStack(app, "foundation", {
+    environment,
+    rotation,
+    importMachines: sandbox?.importMachines,
+    deployed: !!ca,
+  });
+  if (sandbox) foundation.addDependency(sandbox.stack);
   // If the CA certificate is already known, embed it in each stack. Otherwise use a cross-stack reference to
   // foundation's output.
   const shared = { environment, images, nomadCaPem: ca ?? foundation.nomadCaPem };

@@ -1,5 +1,5 @@
 /** The entry points stay independent of the CLI, and the stacks stay readable. */
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { buildSync } from "esbuild";
 
 /** Returns every source file that the entry points load, directly or through other files. */
@@ -15,15 +15,15 @@ test("main.ts loads the stacks, and nothing of the CLI", () => {
   expect(files.filter((file) => file.startsWith("scripts/"))).toEqual([]);
 });
 
-test("the gvfx entry point statically imports no drill, build or lab code, and from migration only hooks.ts", () => {
+test("the gvfx entry point statically imports no drill, and nothing of the optional folders", () => {
   const options = { bundle: true, metafile: true, write: false, platform: "node", packages: "external" } as const;
   const { inputs } = buildSync({ entryPoints: ["scripts/gvfx.ts"], ...options }).metafile;
   const loaded = new Set(["scripts/gvfx.ts"]);
   for (const file of loaded)
-    for (const { path, kind } of inputs[file]?.imports ?? []) if (kind !== "dynamic-import") loaded.add(path);
+    for (const { path, kind } of inputs[file]?.imports ?? []) if (kind === "import-statement") loaded.add(path);
   expect(loaded).toContain("scripts/health/status/command.ts");
-  const optional = [...loaded].filter((file) => /^(lab|scripts\/(lab|drill|build|migration))\//.test(file));
-  expect(optional).toEqual(["migration/hooks.ts"]);
+  const optional = [...loaded].filter((file) => /^(lab|migration|scripts\/(drill|build))\//.test(file));
+  expect(optional).toEqual([]);
 });
 
 test("the scripts in images/ import no project file from outside that folder", () => {
@@ -34,10 +34,6 @@ test("the scripts in images/ import no project file from outside that folder", (
 
 test("gvfx loads neither main.ts nor the root export, so that an error in them cannot block a command", () => {
   expect(listLoadedFiles(["scripts/gvfx.ts"]).filter((file) => ["main.ts", "index.ts"].includes(file))).toEqual([]);
-});
-
-test("the source of the foundation stack contains no reference to the lab (the local test environment)", () => {
-  expect(readFileSync("stacks/foundation.ts", "utf8")).not.toMatch(/\blab(\b|[A-Z])|Lab(\b|[A-Z])/);
 });
 
 test("no stack imports the job catalog, constructs/jobs/catalog.ts, directly or indirectly", () => {

@@ -21,7 +21,7 @@ import { findFaultStatement } from "../market-data/support/fault-guide";
 import { findStep } from "./docs/support/checklist-page";
 import { readReadmeCommands } from "./docs/support/readme-commands";
 
-const PRODUCT_FOLDERS = ["constructs", "contracts", "environments", "lab", "runtime", "scripts", "stacks"];
+const PRODUCT_FOLDERS = ["constructs", "contracts", "environments", "lab", "migration", "runtime", "scripts", "stacks"];
 /** Transcripts hold the phrases that the product composes from several parts. */
 const TRANSCRIPTS = "__tests__/command/transcripts";
 const MATCHERS = /^(toContain|toMatch|stringContaining|stringMatching|includes|startsWith|endsWith|RegExp)$/;

@@ -1,6 +1,6 @@
-/** The layers of scripts/, with the real linter and compiler, in a copy of the source. */
+/** The layers of the source, with the real linter, in a copy of the source. */
 import { spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 
@@ -18,6 +18,7 @@ beforeEach(() => {
     "environments",
     "images",
     "lab",
+    "migration",
     "runtime",
     "scripts",
     "stacks",
@@ -28,16 +29,23 @@ beforeEach(() => {
 });
 afterEach(() => rmSync(copy, { recursive: true }));
 
-test("the linter reports each deliberately added import across layers, direct write, unquoted shell value, match on a message and misplaced API path in scripts/, and nothing else", () => {
+test("the linter reports each deliberately added import across layers, direct write, unquoted shell value, match on a message and misplaced API path, and nothing else", () => {
   const planted = [
     ["command/a.ts", 'import "../systems/http";', "layers"],
-    ["systems/nomad/a.ts", 'export * from "../../lab/up";', "layers"],
+    ["systems/nomad/a.ts", 'export * from "../../health/open";', "layers"],
     ["data/a.ts", 'export type { Check } from "../health/doctor/check";', "layers"],
     ["data/b.ts", 'export type Check = import("../health/doctor/check").Check;', "layers"],
     ["build/a.ts", 'void import("../registry");', "layers"],
-    ["drill/a.ts", 'import "../migration/extension";', "layers"],
-    ["program.ts", 'import "./migration/extension";', "layers"],
+    ["drill/a.ts", 'import "../../migration/add-on/commands";', "layers"],
+    ["program.ts", 'import "../migration/add-on/commands";', "layers"],
     ["health/c.ts", 'import "../../lab/constructs/names";', "layers"],
+    ["health/f.cjs", 'require("../../lab/add-on/access");', "layers"],
+    ["add-ons.ts", 'require("../lab/add-on/commands"); require("../lab/commands/up");', "layers"],
+    ["../stacks/a.ts", 'import "../lab/stack";', "layers"],
+    ["../a.ts", 'export type { Lab } from "./lab/environments/schema";', "layers"],
+    ["../migration/a.ts", 'import "../lab/commands/up";', "layers"],
+    ["../migration/b.ts", 'console.error("a");', "filtered-output"],
+    ["../lab/drills/a.ts", 'export const path = "/v1/jobs";', "api-paths"],
     ["unknown/a.ts", 'import "../command/io";', "layers"],
     ["keys/a.ts", 'import { writeFileSync as save } from "node:fs"; save("a", "");', "whole-files"],
     ["keys/b.ts", 'import fs from "fs"; fs.writeSync(3, "");', "whole-files"],
@@ -55,15 +63,8 @@ test("the linter reports each deliberately added import across layers, direct wr
     mkdirSync(dirname(join(copy, "scripts", file)), { recursive: true });
     writeFileSync(join(copy, "scripts", file), text);
   }
-  const { diagnostics } = JSON.parse(run("oxlint", "--format=json", "scripts").stdout);
+  const { diagnostics } = JSON.parse(run("oxlint", "--format=json").stdout);
   expect(diagnostics.map(({ filename, code }: Record<string, string>) => `${filename} ${code}`).sort()).toEqual(
-    planted.map(([file, , rule]) => `scripts/${file} gvfx(${rule})`).sort(),
+    planted.map(([file, , rule]) => `${join("scripts", file)} gvfx(${rule})`).sort(),
   );
-}, 120_000);
-
-test("the source still type-checks after migration/ and its references in registry.ts and gvfx.ts are deleted", () => {
-  rmSync(join(copy, "migration"), { recursive: true });
-  for (const file of ["registry.ts", "gvfx.ts"].map((name) => join(copy, "scripts", name)))
-    writeFileSync(file, readFileSync(file, "utf8").replace(/^(?!\/\*).*migration.*\n/gim, ""));
-  expect(run("tsc", "--noEmit")).toMatchObject({ stdout: "", status: 0 });
 }, 120_000);

@@ -1,6 +1,7 @@
 /** The platform as a package in a separate folder, installed from the files that npm packs. */
 import { execFileSync, spawnSync } from "node:child_process";
 import {
+  existsSync,
   cpSync,
   mkdirSync,
   mkdtempSync,
@@ -80,6 +81,10 @@ test.each([
 ])("in the installed package, gvfx preview runs with %s", (_what, selector, environment) => {
   const { status, stdout } = gvfx(["preview"], selector);
   expect([status, stdout.split("\n")[0]]).toEqual([0, expect.stringMatching(` ${environment}$`)]);
+});
+
+test("the package contains the migration, and neither the lab nor a test", () => {
+  expect(["migration", "lab", "__tests__"].filter((name) => existsSync(join(installed, name)))).toEqual(["migration"]);
 });
 
 test.each(["lab status", "docs", "drill clean"])(

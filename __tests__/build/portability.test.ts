@@ -17,6 +17,9 @@ const ALLOWED = [
   "scripts/systems/legacy/worker-guard.ts",
 ];
 
+/** The folders of lab/ whose code runs on the host. */
+const LAB_TOOLS = ["bench", "commands", "conformance", "dataset", "docs", "drills", "systems"].map((it) => `lab/${it}`);
+
 const filesIn = (folder: string): string[] =>
   readdirSync(join(ROOT, folder), { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
@@ -24,7 +27,7 @@ const filesIn = (folder: string): string[] =>
 
 test("neither the CLI nor a unit test reads /proc, /sys or /dev/shm, which macOS lacks, except for the allowlisted files", () => {
   const quick = filesIn("__tests__").filter((file) => /(?<!\.programs|\.e2e)\.test\.ts$/.test(file));
-  const readers = [...quick, ...filesIn("scripts")].filter((file) =>
+  const readers = [...quick, ...["scripts", "migration", ...LAB_TOOLS].flatMap(filesIn)].filter((file) =>
     READS_LINUX_PATH.test(readFileSync(join(ROOT, file), "utf8")),
   );
   expect(readers.sort()).toEqual(ALLOWED);

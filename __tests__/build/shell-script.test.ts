@@ -47,7 +47,7 @@ const filesIn = (...folders: string[]) =>
   );
 
 test("the quotes of every script with placeholders balance, so that its values can be quoted", () => {
-  const unbalanced = filesIn("constructs", "scripts").filter((file) => {
+  const unbalanced = filesIn("constructs", "scripts", "migration", "lab/commands").filter((file) => {
     if (!file.endsWith(".sh")) return false;
     const parts = stripShellComments(readFileSync(join(SOURCE_ROOT, file), "utf8")).split(/@@\w+@@/);
     return parts.length > 1 && findShellContexts([...parts, ""]).at(-1) !== "unquoted";
@@ -56,14 +56,16 @@ test("the quotes of every script with placeholders balance, so that its values c
 });
 
 test("no script uses `wait -n`, which can miss a child's exit and block forever", () => {
-  const scripts = filesIn("constructs", "runtime", "scripts").filter((file) => file.endsWith(".sh"));
+  const scripts = filesIn("constructs", "runtime", "scripts", "migration", "lab/commands").filter((file) =>
+    file.endsWith(".sh"),
+  );
   const code = (file: string) => stripShellComments(readFileSync(join(SOURCE_ROOT, file), "utf8"));
   expect(scripts).toContain("constructs/gateway/gateway.sh");
   expect(scripts.filter((file) => /(?<![\w-])wait +-[a-z]*n/.test(code(file)))).toEqual([]);
 });
 
-test("every .sh and .awk file in constructs/ and scripts/ is loaded with loadShellScript, and every loaded file exists", () => {
-  const files = filesIn("constructs", "scripts");
+test("every .sh and .awk file of the constructs and the commands is loaded with loadShellScript, and every loaded file exists", () => {
+  const files = filesIn("constructs", "scripts", "migration", "lab/commands");
   const loaded = files
     .filter((file) => file.endsWith(".ts"))
     .flatMap((file) => [...readFileSync(join(SOURCE_ROOT, file), "utf8").matchAll(/loadShellScript\(\s*"(.+?)"/g)])

@@ -31,7 +31,7 @@ beforeAll(() => {
   const files = execFileSync("git", ["ls-files", "-co", "--exclude-standard"], { cwd: root, encoding: "utf8" })
     .split("\n")
     .filter((file) =>
-      /^(constructs|contracts|environments|images|lab|runtime|scripts|stacks|bindings)\/|^[^/]+$/.test(file),
+      /^(constructs|contracts|environments|images|lab|migration|runtime|scripts|stacks|bindings)\/|^[^/]+$/.test(file),
     );
   for (const file of files.filter(Boolean)) {
     try {

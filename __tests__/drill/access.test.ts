@@ -1,10 +1,10 @@
 /**
  * The access drill: which connections are probed, what the policy expects, and how denied connections are recognized.
  */
+import { Command } from "commander";
 import { createServer, type AddressInfo } from "node:net";
 import { tailnetMachines } from "../../constructs/tailnet/parties";
 import { tailnetPolicy } from "../../constructs/tailnet/policy";
-import { drillCommand } from "../../lab/drills/command";
 import { loadEnvironment } from "../../environments/load";
 import { planConnectionAttempts, listTailnetPortsToTest } from "../../scripts/drill/access/attempts";
 import { findReachableTargets } from "../../scripts/drill/access/connections";
@@ -16,6 +16,7 @@ import type { NetworkProbeHost } from "../../scripts/systems/connection";
 import { expectTranscript } from "../command/support/transcript";
 import { parsed } from "../command/support/parsed";
 import { PRODUCTION } from "../tailnet/support/stack";
+import { accessDrillCommand } from "../../scripts/drill/access/command";
 
 const policy = tailnetPolicy(PRODUCTION);
 const machines = tailnetMachines(PRODUCTION);
@@ -67,15 +68,15 @@ describe("the network access drill's command", () => {
   async function call(name: string, probeHosts: readonly NetworkProbeHost[], runOnNode = neighbour(CLOSED, IDLE)) {
     const [written, errorOutput]: string[][] = [[], []];
     const before = process.exitCode;
-    const command = drillCommand({
-      variables: { GVFX_ENV: name },
+    const command = accessDrillCommand(() => loadEnvironment(name), {
+      variables: {},
       write: (text) => written.push(text),
       logError: (text) => errorOutput.push(text),
       probeHosts: () => probeHosts,
       nodeShells: () => [{ name: "server-1", role: "app", address: "100.127.0.11", run: runOnNode }],
     });
     try {
-      await parsed(command, ["access"], (text) => errorOutput.push(text));
+      await parsed(new Command("drill").addCommand(command), ["access"], (text) => errorOutput.push(text));
       return { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status: process.exitCode };
     } finally {
       process.exitCode = before;
@@ -89,16 +90,6 @@ describe("the network access drill's command", () => {
     const said = await call("lab", [vantage("device", "group:gvfx-users", app)]);
     expectTranscript("drill access", [], said);
     expect(said.status).toBe(0);
-  });
-
-  test("tests the operator's environment, and not the lab, if GVFX_ENV is unset", async () => {
-    const probeHosts = jest.fn(() => {
-      throw new Error("stop before any connection");
-    });
-    const before = process.exitCode;
-    await parsed(drillCommand({ variables: {}, logError: () => undefined, probeHosts }), ["access"], () => undefined);
-    process.exitCode = before;
-    expect(probeHosts.mock.calls).toMatchObject([[{ env: { name: "production" } }]]);
   });
 
   test("reports open and closed ports that contradict the policy", async () => {

@@ -1,10 +1,11 @@
 /** A whole drill: its order, its saved results, and resuming after an interrupt. */
+import { Command } from "commander";
 import { mkdtempSync, rmSync, writeFileSync, existsSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { loadEnvironment } from "../../environments/load";
 import { DRILL_CASES, findCasesById } from "../../lab/drills/cases";
-import { drillCommand } from "../../lab/drills/command";
+import { addLabDrills } from "../../lab/drills/command";
 import { runDrill } from "../../lab/drills/drill";
 import { install } from "@sinonjs/fake-timers";
 import { createDrillProgressDisplay } from "../../lab/drills/progress";
@@ -203,7 +204,7 @@ describe("the drill command", () => {
   async function call(args: string[], done: typeof runSingletonDrill, name = "singleton") {
     const [written, errorOutput]: string[][] = [[], []];
     const before = process.exitCode;
-    const command = drillCommand({
+    const command = addLabDrills(new Command("drill"), {
       variables: { CI: "1" },
       write: (text) => written.push(text),
       logError: (text) => errorOutput.push(text),

@@ -1,7 +1,8 @@
 /** The recovery drill: what it waits for, when it fails, and that it heals all it breaks. */
+import { Command } from "commander";
 import { Duration } from "../../contracts/units";
 import { AlertSink } from "../../lab/doubles/exchange/alerts";
-import { drillCommand } from "../../lab/drills/command";
+import { addLabDrills } from "../../lab/drills/command";
 import {
   hasRecoveredInTime,
   runFaultRecoveryScenario,
@@ -263,7 +264,7 @@ describe("the recovery drill's command", () => {
     const [written, errorOutput]: string[][] = [[], []];
     const before = process.exitCode;
     const closed: boolean[] = [];
-    const command = drillCommand({
+    const command = addLabDrills(new Command("drill"), {
       variables: { GVFX_ENV: "lab" },
       write: (text) => written.push(text),
       logError: (text) => errorOutput.push(text),

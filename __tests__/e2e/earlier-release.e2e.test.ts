@@ -28,6 +28,7 @@ import { check, log, step } from "./support/sequence";
 import { readVerifiedModels, storeModel, type StoredModel } from "./support/stored-models";
 
 const RELEASE = process.env.GVFX_E2E_RELEASE ?? "efbd61ea";
+const RELEASED_ENVIRONMENT_FILE = "environments/lab.ts";
 const ENVIRONMENT_FILE = "lab/environments/lab.ts";
 const LOCK_FILE = ".gvfx/lab/images.lock.json";
 const SECRET = "REPORT_KEY";
@@ -136,7 +137,7 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
     declares = existsSync(join(clone, "environments/schema/app.ts"));
     storesPages = existsSync(join(clone, "runtime/guardian/paging/store.ts"));
     if (declares) {
-      appendFileSync(join(clone, ENVIRONMENT_FILE), `Object.assign(lab, ${JSON.stringify({ app: APP })});\n`);
+      appendFileSync(join(clone, RELEASED_ENVIRONMENT_FILE), `Object.assign(lab, ${JSON.stringify({ app: APP })});\n`);
       writeFileSync(join(clone, ".gvfx/lab/report-key"), "stored-before");
       await gvfx("deploy foundation --yes");
       await gvfx(`secrets put ${SECRET} --file .gvfx/lab/report-key`);
@@ -151,7 +152,11 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
   });
 
   step("HEAD deploys every stack, and the data is still there", 30, async () => {
-    const settings = readFileSync(join(clone, ENVIRONMENT_FILE));
+    // The file has moved, so its imports change.
+    const settings = readFileSync(join(clone, RELEASED_ENVIRONMENT_FILE), "utf8")
+      .replaceAll('from "../', 'from "../../')
+      .replaceAll('from "./', 'from "../../environments/')
+      .replace("../../environments/schema/lab", "./schema");
     await inClone("git checkout --quiet --force -");
     writeFileSync(join(clone, ENVIRONMENT_FILE), settings);
     await inClone("npm ci --no-audit --no-fund", true);

@@ -53,7 +53,7 @@ test.each<[string, string, string | Buffer]>([
   [
     "TypeScript that builds on the platform's own",
     "eu.ts",
-    `import { lab } from "tv-goldviewfx-platform/environments/lab";\nexport const other = 1;\nexport default { ...lab, ...${json} };`,
+    `import { lab } from "tv-goldviewfx-platform/lab/environments/lab";\nexport const other = 1;\nexport default { ...lab, ...${json} };`,
   ],
   [
     "TypeScript that imports an example from the root export",

@@ -4,7 +4,7 @@ import {
   findUnresolvedRetryQueueItemIds,
   type IngestionRun,
 } from "../../runtime/guardian/ingestion-runs";
-import { RUN_CLOSED_BY_IMPORT_ERROR_SUMMARY } from "../../migration/convex/runs";
+import { RUN_CLOSED_BY_IMPORT_ERROR_SUMMARY } from "../../scripts/data/convex/runs";
 
 const NOW = Date.parse("2026-01-01T12:00:00Z");
 const ago = (seconds: number) => new Date(NOW - seconds * 1_000).toISOString();

@@ -10,8 +10,8 @@ import { createLogReporter } from "../../scripts/procedure/reporter";
 import { runProcedure } from "../../scripts/procedure/runner";
 import type { ProcedureStepSequence } from "../../scripts/procedure/step";
 import { formatLabComponentsTable } from "../../lab/commands/up";
-import { requireLab } from "../../scripts/systems/connect";
 import { environment as production } from "../jobs/support/example-environment";
+import { requireLab } from "../../lab/environments/require-lab";
 
 const environment = loadEnvironment("lab");
 const lab = environment.lab!;

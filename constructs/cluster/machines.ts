@@ -5,20 +5,28 @@
 import type { ITerraformDependable, TerraformResource } from "cdktf";
 import type { Construct } from "constructs";
 import type { Environment } from "../../environments/schema";
-import { labLogin, type LabLogin } from "../../lab/constructs/login";
-import { labWitness } from "../../lab/constructs/witness-join";
 import { Tailnet } from "../tailnet";
 import { hasTailnet } from "../tailnet/policy";
 import { clusterNodes, type ClusterNode } from "./node";
-import { vultrWitness } from "./witness-machine";
+import { vultrWitness, type WitnessMachineFactory } from "./witness-machine";
+
+/** Machines that another stack creates. */
+export interface CreatedMachines {
+  /** Public host keys by machine name. */
+  readonly hostKeys: Readonly<Record<string, string>>;
+  /** OpenSSH private key that every machine accepts. Sensitive. */
+  readonly sshPrivateKey: string;
+  /** Joins the witness to the tailnet. @default it is already a member */
+  readonly witness?: WitnessMachineFactory;
+}
 
 export interface MachinesProps {
   readonly environment: Environment;
   /**
-   * SSH credentials for the machines of a lab (a local test cluster).
+   * Returns the machines that another stack creates, as references for use in the stack of `scope`.
    * @default the environment's host keys and the operator's SSH agent
    */
-  readonly lab?: LabLogin;
+  readonly importMachines?: (scope: Construct) => CreatedMachines;
 }
 
 export interface Machines {
@@ -37,17 +45,17 @@ export interface Machines {
  * Declares the tailnet and the machine of the witness (the third Nomad server). The constructs go directly in `scope`,
  * because a parent construct would change their Terraform addresses.
  */
-export function prepareMachines(scope: Construct, { environment, lab }: MachinesProps): Machines {
-  const login = lab && labLogin(scope, lab);
-  const source = vultrWitness(scope, environment) ?? (login && labWitness(scope, environment, login));
+export function prepareMachines(scope: Construct, { environment, importMachines }: MachinesProps): Machines {
+  const created = importMachines?.(scope);
+  const source = vultrWitness(scope, environment) ?? created?.witness;
   const tailnet = hasTailnet(environment) ? new Tailnet(scope, "tailnet", { environment, ...source?.key }) : undefined;
   const newWitness = tailnet && source?.join(tailnet);
-  const nodes = clusterNodes(environment, newWitness?.made, login?.hostKeys);
+  const nodes = clusterNodes(environment, newWitness?.made, created?.hostKeys);
 
   const existing = nodes.filter(({ role }) => role === "app" || !newWitness);
   const ready = [
     ...(tailnet ? [tailnet.policy, ...tailnet.nodes] : []),
     ...(newWitness ? [newWitness.prepare(nodes)] : []),
   ];
-  return { nodes, existing, policy: tailnet?.policyResources, sshPrivateKey: login?.sshPrivateKey, ready };
+  return { nodes, existing, policy: tailnet?.policyResources, sshPrivateKey: created?.sshPrivateKey, ready };
 }

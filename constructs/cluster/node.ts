@@ -43,16 +43,16 @@ export interface ProvisionedWitness {
  * Returns the cluster's nodes, app nodes first.
  * @param made address and host key of the witness that this stack creates; omitted if the environment names an existing
  * machine
- * @param labHostKeys host keys by node name, for machines that the lab creates
+ * @param createdHostKeys host keys by node name, for machines that another stack creates
  * @throws Error if the witness has no address, or a node has no host key
  */
 export function clusterNodes(
   env: Environment,
   made?: ProvisionedWitness,
-  labHostKeys: Readonly<Record<string, string>> = {},
+  createdHostKeys: Readonly<Record<string, string>> = {},
 ): readonly ClusterNode[] {
   const address = made?.address ?? env.witness.tailnetAddress;
-  const hostKey = made?.hostKey ?? env.witness.ssh.hostKey ?? labHostKeys[env.witness.name];
+  const hostKey = made?.hostKey ?? env.witness.ssh.hostKey ?? createdHostKeys[env.witness.name];
   if (address === undefined || hostKey === undefined) {
     throw new Error(
       `the witness "${env.witness.name}" has no ${address === undefined ? "tailnet address" : "host key"}: ` +
@@ -70,7 +70,7 @@ export function clusterNodes(
         user: spec.ssh.user,
         host: spec.ssh.host ?? spec.tailnetAddress,
         port: spec.ssh.port,
-        hostKey: requireHostKey(spec, labHostKeys),
+        hostKey: requireHostKey(spec, createdHostKeys),
       },
       spec,
       holdsData: spec.name === env.dataPlane.node,
@@ -84,8 +84,8 @@ export function clusterNodes(
   ];
 }
 
-function requireHostKey({ name, ssh }: AppNode, labHostKeys: Readonly<Record<string, string>>): string {
-  const key = ssh.hostKey ?? labHostKeys[name];
+function requireHostKey({ name, ssh }: AppNode, createdHostKeys: Readonly<Record<string, string>>): string {
+  const key = ssh.hostKey ?? createdHostKeys[name];
   if (key === undefined)
     throw new Error(
       `${name} has no SSH host key, so any machine that answers at ${ssh.host ?? "its address"} would be given the cluster's keys; ` +

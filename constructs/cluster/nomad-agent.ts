@@ -148,7 +148,7 @@ function serverBlock({ nomad }: Environment, nodes: readonly ClusterNode[]): Age
     min_heartbeat_ttl: `${nomad.minHeartbeatTtl}`,
     heartbeat_grace: `${nomad.heartbeatGrace}`,
     // How long a new leader waits for each node's heartbeat. The default of five minutes would delay replacing a worker
-    // whose node is down. 15 s is too short: after a ten-minute loss of quorum in the lab, a healthy node had not
+    // whose node is down. 15 s is too short: after a ten-minute loss of quorum in a test, a healthy node had not
     // retried its heartbeat in time, and its worker was restarted. See `detection-leader` and `failover-retry` in
     // docs/design/worker.md.
     failover_heartbeat_ttl: `${nomad.failoverHeartbeatTtl}`,

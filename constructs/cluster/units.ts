@@ -28,7 +28,7 @@ const RESTART_DELAY = Duration.seconds(2);
 /**
  * Shell command that removes the exited containers of Nomad tasks before the agent starts. After a power failure, the
  * agent reattaches to an exited container and requests the task's token from Vault, which may not be up yet. It then
- * spends six minutes trying to kill the exited task (seen in the lab; killTask in Nomad's task runner). Without the
+ * spends six minutes trying to kill the exited task (seen in a test; killTask in Nomad's task runner). Without the
  * container, the task fails immediately and is rescheduled.
  */
 const REMOVE_EXITED_CONTAINERS =

@@ -11,8 +11,8 @@ import type { AppClusterNode, ClusterNode, ProvisionedWitness, WitnessClusterNod
 import { Witness } from "./witness";
 
 /**
- * Provides the machine of the witness (the third Nomad server) before it joins the tailnet: a Vultr instance or a lab
- * container.
+ * Provides the machine of the witness (the third Nomad server) before it joins the tailnet: a Vultr instance, or a
+ * sandbox's machine.
  */
 export interface WitnessMachineFactory {
   /** Settings of the single-use auth key with which the witness joins the tailnet. */

@@ -3,6 +3,7 @@ import { FRONTEND_PROXY_PREFIX, WRITE_ROUTES_BY_SERVICE } from "../../contracts/
 import { API_WRITES, type WriteRoute } from "../../contracts/http-writes";
 import { TRADING_AGENT_CONFIG_ROUTE, TRADING_HALTED_HTTP_STATUS, TRADING_STATE_PATH } from "../../contracts/trading";
 import type { Environment } from "../../environments/schema";
+import { findSandbox } from "../../environments/sandbox";
 
 const ORDER_COUNTER = "orders_in_flight";
 
@@ -18,9 +19,8 @@ const POSITION_OPENING_SEGMENTS = API_WRITES.filter(({ opensPosition }) => opens
 );
 
 /** Returns the HTTP routes that change data (writes) and are served on a service's gateway port. */
-export function listWriteRoutes({ lab }: Environment, service: "api" | "frontend"): readonly WriteRoute[] {
-  // The lab's load tests write to a route that exists only in the API's test double.
-  const api: readonly WriteRoute[] = lab ? [...API_WRITES, { method: "POST", path: "/lab/echo" }] : API_WRITES;
+export function listWriteRoutes(env: Environment, service: "api" | "frontend"): readonly WriteRoute[] {
+  const api = [...API_WRITES, ...(findSandbox(env)?.apiWrites ?? [])];
   if (service === "api") return api;
   return [
     ...WRITE_ROUTES_BY_SERVICE.frontend,

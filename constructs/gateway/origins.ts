@@ -5,11 +5,13 @@
 import { EMBEDDING_HEADERS, hostPattern, type BrowserPolicy } from "../../contracts/hosts";
 import { serviceName } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
+import { findSandbox } from "../../environments/sandbox";
 
 /**
  * Returns the origins that may use the app: every frontend address in the environment, plus `gateway.allowedOrigins`.
  */
-export function allowedOrigins({ consul, nodes, ports, lab, gateway }: Environment): string[] {
+export function allowedOrigins(env: Environment): string[] {
+  const { consul, nodes, ports, gateway } = env;
   const consulNames = (name: string): string[] => [
     `${name}.${consul.domain}`,
     `${name}.${consul.datacenter}.${consul.domain}`,
@@ -25,9 +27,7 @@ export function allowedOrigins({ consul, nodes, ports, lab, gateway }: Environme
       ...consulNames(`${name}.node`),
     ]),
   ];
-  const published = (lab?.published ?? [])
-    .filter(({ machine, port }) => port === ports.frontend && nodes.some(({ name }) => name === machine))
-    .flatMap(({ on }) => [`127.0.0.1:${on}`, `localhost:${on}`]);
+  const published = findSandbox(env)?.listFrontendHosts(env) ?? [];
   const own = [...hosts.map((host) => `${host}:${ports.frontend}`), ...published].map((host) => `http://${host}`);
   return normalizeOrigins([...own, ...(gateway?.allowedOrigins ?? [])]);
 }

@@ -218,7 +218,7 @@ function normalizePermission(setting: ClusterSnapshotPermission): ClusterSnapsho
 
 /**
  * Returns the PEM of the CA that verifies Vault's certificate, if one is configured. Returns undefined if the CA file
- * is missing, as it is before a lab's first deploy.
+ * is missing, as it is before a sandbox's first deploy.
  */
 function vaultCaPem(env: Environment): string | undefined {
   const { vault } = env.dataPlane.backup.clusterSnapshots;

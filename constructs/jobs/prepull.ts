@@ -17,7 +17,6 @@ import {
   type LockRole,
   imageReference,
 } from "../../contracts/images";
-import { listServiceImages } from "../../contracts/service-images";
 import { JOBS } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
@@ -27,6 +26,8 @@ import { NODE_TAILNET_ADDRESS, onAppNodes } from "../nomad/placement";
 import { renderJob } from "../nomad/render";
 import type { JobSpec, TaskSpec } from "../nomad/spec";
 import { PRIORITY, PERIODIC_JOB_RESTART_POLICY } from "./policies";
+import { isDisposableEnvironment } from "../../environments/sandbox";
+import { listServiceImages } from "../../environments/service-images";
 
 /**
  * Time between pre-pull runs, which limits how long a new image exists only on the nodes that run it. More frequent
@@ -34,10 +35,10 @@ import { PRIORITY, PERIODIC_JOB_RESTART_POLICY } from "./policies";
  */
 const PREPULL_INTERVAL = Duration.hours(1);
 /**
- * Time between pre-pull runs in a lab. A run starts two dozen containers at once, which stalls the lab's single host,
- * and `lab up` pulls the images anyway.
+ * Time between pre-pull runs in a sandbox. A run starts two dozen containers at once, which stalls its single host,
+ * and the sandbox's own deploy pulls the images anyway.
  */
-const LAB_PREPULL_INTERVAL = Duration.days(1);
+const SANDBOX_PREPULL_INTERVAL = Duration.days(1);
 
 /**
  * Image pull timeout. The largest image, with the ML libraries, is about 4 GB: 27 minutes at 20 Mbit/s. Docker keeps
@@ -48,7 +49,7 @@ const PULL_TIMEOUT = Duration.minutes(30);
 /** Builds the periodic job that pre-pulls every platform image onto every app node. */
 export function imagePrepullJob(env: Environment, lock: ImageLock): JobSpec {
   const [first, ...others] = distinctImages(env, lock);
-  const interval = env.lab ? LAB_PREPULL_INTERVAL : PREPULL_INTERVAL;
+  const interval = isDisposableEnvironment(env) ? SANDBOX_PREPULL_INTERVAL : PREPULL_INTERVAL;
   return {
     ...jobIdentity(env, JOBS.images),
     priority: PRIORITY.images,

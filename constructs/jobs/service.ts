@@ -1,7 +1,6 @@
 /** Builds the Nomad job of each block of the environment's `services`. See docs/guides/extend.md. */
 import { listDeclaredServices, type ServiceFacts } from "../../contracts/declared-services";
 import { imageOfRole, imageReference, type ImageLock } from "../../contracts/images";
-import { listServiceImages } from "../../contracts/service-images";
 import { TRADINGVIEW_COOKIES } from "../../contracts/tradingview";
 import { Duration } from "../../contracts/units";
 import { hostVolume } from "../../contracts/volumes";
@@ -31,6 +30,7 @@ import { buildTaskVaultSettings } from "./secret-syntax";
 import { buildDataNodeJob } from "./stateful";
 import { secretEnvTemplate } from "./templates";
 import { volumeGuardTask } from "./volume-guard";
+import { listServiceImages } from "../../environments/service-images";
 
 const PORT_LABEL = "main";
 const VOLUME_LABEL = "data";

@@ -95,7 +95,7 @@ function fallbackServerUrls(env: Environment): string[] {
   return consul.servers.map((server) => `${api.protocol}//${server}:${number}`);
 }
 
-/** Returns the PEM of the Consul servers' CA, or undefined if none is configured or a lab has not generated it yet. */
+/** Returns the PEM of the Consul servers' CA, or undefined if none is configured or a sandbox has not generated it yet. */
 function consulCaPem({ lease: { fallback } }: Environment): string | undefined {
   if (!fallback.enabled || !fallback.ca) return undefined;
   if ("pem" in fallback.ca) return fallback.ca.pem;

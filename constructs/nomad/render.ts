@@ -252,7 +252,7 @@ function renderService(service: ServiceSpec, startsWithin: Duration): ApiService
 /**
  * Soft and hard limit of open files in every task. Docker 29's default soft limit is 1,024, and earlier versions may
  * allow a billion. The gateway needs the most: two for each of its 4,096 connections. The value must not exceed the
- * limit of an unprivileged Docker daemon, as in the lab, or containers fail to start.
+ * limit of an unprivileged Docker daemon, as in a sandbox, or containers fail to start.
  */
 export const MAX_OPEN_FILES = 16_384;
 

@@ -13,6 +13,7 @@ import type { Environment } from "../../environments/schema";
 import { findSynthRequest } from "../../environments/synth-request";
 import { readCachedBackend } from "./initialization";
 import { listStackIds } from "./output-folder";
+import { isSandboxStack } from "../../environments/sandbox";
 
 export interface UnmigratedLocalState {
   readonly stack: string;
@@ -44,7 +45,8 @@ function formerStateFolders(env: Environment, stack: string): string[] {
 const holdsPlatformState = (folder: string): boolean =>
   ["", MOVED_STATE_SUFFIX].some((suffix) => existsSync(join(folder, `foundation.tfstate${suffix}`)));
 
-const listStacks = (env: Environment): string[] => listStackIds(outputFolder(env.name)).filter((id) => id !== "lab");
+const listStacks = (env: Environment): string[] =>
+  listStackIds(outputFolder(env.name)).filter((id) => !isSandboxStack(id));
 
 function isEmptyState(file: string): boolean {
   const text = readFileSync(file, "utf8");

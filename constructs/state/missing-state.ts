@@ -9,6 +9,7 @@ import { outputFolder } from "../../environments/output";
 import type { Environment } from "../../environments/schema";
 import { STACK_FILES, syncPlanConditions } from "./stack-guard";
 import { findUnsavedState } from "./unsaved-state";
+import { isSandboxStack } from "../../environments/sandbox";
 
 /**
  * Returns the error for a deployed environment whose foundation stack has no Terraform state.
@@ -37,7 +38,7 @@ export function findMissingState(
   const unsaved = findUnsavedState(env, stack, join(outdir, "stacks", stack));
   if (unsaved) return unsaved;
   const { backend, nomad } = env;
-  if (backend.kind !== "local" || stack === "lab" || !existsSync(nomad.caFile)) return undefined;
+  if (backend.kind !== "local" || isSandboxStack(stack) || !existsSync(nomad.caFile)) return undefined;
   const files = ["foundation", stack].map((id) => join(backend.folder, `${id}.tfstate`));
   return files.every(isStateEmpty) ? missingStateError(env, files[0]) : undefined;
 }

@@ -10,6 +10,7 @@ import { configureBackend } from "./backend";
 import { readCachedBackend } from "./initialization";
 import { isStateEmpty } from "./missing-state";
 import { defaultStateFile } from "./privacy";
+import { findSandbox, SANDBOX } from "../../environments/sandbox";
 
 /** A stack's ID becomes part of file names, commands and the name of an HCP Terraform workspace. */
 const STACK_ID = /^\w[\w.-]*$/;
@@ -29,16 +30,16 @@ export function adoptOwnStacks(app: App, environment: Environment): void {
   };
 }
 
-function requireUsableIds(stacks: readonly TerraformStack[], { lab }: Environment): void {
+function requireUsableIds(stacks: readonly TerraformStack[], environment: Environment): void {
   // File names may be case-insensitive.
-  const taken = new Set<string>(lab ? [] : ["lab"]);
+  const taken = new Set<string>(SANDBOX && !findSandbox(environment) ? [SANDBOX.name] : []);
   for (const { node } of stacks) {
     if (!STACK_ID.test(node.id) || taken.has(node.id.toLowerCase()))
       throw new ProblemError(
         "stack-id",
         { stack: node.path },
         `${JSON.stringify(node.id)} cannot be the ID of the stack ${JSON.stringify(node.path)}, because the ID names its folder and its state.\n` +
-          'Fix: in main.ts, choose an ID of letters, digits, "_" and "-" that no other stack has, and that is not "lab"',
+          `Fix: in main.ts, choose an ID of letters, digits, "_" and "-" that no other stack has${SANDBOX ? `, and that is not "${SANDBOX.name}"` : ""}`,
       );
     taken.add(node.id.toLowerCase());
   }

@@ -4,6 +4,7 @@ import { convertIntervalToCron } from "../../contracts/schedule";
 import { Duration, Size } from "../../contracts/units";
 import type { Environment } from "../schema";
 import type { ValidationFinding } from "./finding";
+import { isDisposableEnvironment } from "../sandbox";
 
 /** Minimum backup interval. With a shorter one, a backup would still be running when the next one starts. */
 const SHORTEST_INTERVAL = Duration.minutes(5);
@@ -28,11 +29,9 @@ const SHORTEST_LAG = Duration.seconds(3 * STREAM_REPORT_SECONDS);
 const DAY = Duration.days(1);
 const BACKUP_FIELD_PATH = "dataPlane.backup";
 
-export function validateBackupSettings({
-  dataPlane: { backup },
-  vault,
-  lab,
-}: Pick<Environment, "dataPlane" | "vault" | "lab">): ValidationFinding[] {
+export function validateBackupSettings(env: Environment): ValidationFinding[] {
+  const { vault } = env;
+  const { backup } = env.dataPlane;
   const { clusterSnapshots } = backup;
   const findings: ValidationFinding[] = [...intervalFindings(backup), ...streamFindings(backup)];
   if (backup.objectRetention.milliseconds === 0 || backup.objectRetention.milliseconds % DAY.milliseconds !== 0)
@@ -55,11 +54,11 @@ export function validateBackupSettings({
   if (clusterSnapshots.vault?.permitted && vault) {
     const { ca } = clusterSnapshots.vault;
     const path = `${BACKUP_FIELD_PATH}.clusterSnapshots.vault.ca`;
-    if (ca && "file" in ca && !lab)
+    if (ca && "file" in ca && !isDisposableEnvironment(env))
       findings.push({
         path: `${path}.file`,
         message:
-          "is allowed only in a lab: elsewhere synth reads no files, to stay reproducible; set pem to the certificate's text",
+          "is not allowed for real machines: their synth reads no files, to stay reproducible; set pem to the certificate's text",
       });
     if (ca && !vault.address.startsWith("https:"))
       findings.push({ path, message: `is given, but vault.address ${vault.address} is not https; remove it` });

@@ -103,7 +103,7 @@ export const backupSchema = z.strictObject({
         z.strictObject({
           /** Adds a Vault snapshot to each backup. */
           permitted: z.literal(true),
-          /** CA certificate of Vault (`file` only in a lab). Omit it for a public CA. */
+          /** CA certificate of Vault (`file` is not for real machines). Omit it for a public CA. */
           ca: caCertificateSchema.optional(),
         }),
         disabledSnapshotSchema("Vault's storage is Consul's"),

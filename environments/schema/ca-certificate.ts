@@ -15,10 +15,10 @@ export const caCertificateSchema = withExample(
         ),
     }),
     /**
-     * Path of the CA certificate file. Only for a lab, whose CA is generated after its environment is defined. No
+     * Path of the CA certificate file. Only for a sandbox, whose CA is generated after its environment is defined. No
      * server is contacted until the file exists.
      */
-    z.strictObject({ file: nonEmpty(".gvfx/lab/ca/lab.pem") }),
+    z.strictObject({ file: nonEmpty(".gvfx/ca.pem") }),
   ]),
   { pem: "-----BEGIN CERTIFICATE-----\nMIIB…\n-----END CERTIFICATE-----\n" },
 );

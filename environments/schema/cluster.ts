@@ -49,7 +49,7 @@ export const sshSchema = z.strictObject({
   host: nonEmpty("127.0.0.1").optional(),
   /**
    * The machine's public SSH host key. Terraform checks only one key type, preferring ECDSA, then RSA, then Ed25519.
-   * Omit it in a lab and for a third Nomad server (witness) that Vultr creates.
+   * Omit it in a sandbox and for a third Nomad server (witness) that Vultr creates.
    * @default required
    */
   hostKey: withExample(
@@ -122,7 +122,7 @@ export const vultrSchema = z.discriminatedUnion("enabled", [
   z.strictObject({
     enabled: z.literal(false),
     /** Why the third Nomad server (witness) is not created on Vultr. */
-    reason: nonEmpty("the lab's witness is a container"),
+    reason: nonEmpty("the witness is a machine of our own"),
   }),
 ]);
 

@@ -17,18 +17,16 @@ import { validateDataMoveSettings, validateMarketDataArchive } from "./data-move
 import { validateLeaseTimings } from "../singleton/inequalities";
 import { validateBackupSettings } from "./backup-checks";
 import { validateCoverageWindows } from "./coverage-checks";
-import { isTailnetAddress } from "./fields";
 import { validateNomadAdoption, validateExistingConsulAgents } from "./layout-checks";
 import { validateServicePorts } from "./service-ports";
 import { validateServices } from "./service-checks";
 import { validateStringFields, validateTuningSize } from "./text-checks";
 import { validateOnlineLearningPair, validateApiAndWorkerUseSameDatabase, validateTuning } from "./tuning-checks";
 import type { ValidationFinding } from "./finding";
+import { isDisposableEnvironment, SANDBOX, type CrossCheck } from "../sandbox";
 
-interface CrossCheck {
-  readonly needs: readonly (keyof Environment)[];
-  check(env: Environment): ValidationFinding[];
-}
+/** The section that selects a sandbox. While it is invalid, rules that differ for a sandbox cannot be judged. */
+const SANDBOX_SECTION = SANDBOX ? [SANDBOX.name] : [];
 
 /**
  * Returns the number of concurrent connections that Postgres must allow. The API counts twice, because a canary
@@ -83,7 +81,7 @@ const CHECKS: readonly CrossCheck[] = [
   { needs: ["services", "ports", "metrics", "nodes", "witness", "consul", "legacy"], check: validateServicePorts },
   { needs: ["tuning"], check: validateApiAndWorkerUseSameDatabase },
   { needs: [], check: validateStringFields },
-  { needs: ["declined", "lab"], check: validateDeclinedSafeguards },
+  { needs: ["declined", ...SANDBOX_SECTION], check: validateDeclinedSafeguards },
   { needs: ["tuning"], check: validateTuningSize },
   {
     needs: ["nodes", "witness"],
@@ -113,12 +111,12 @@ const CHECKS: readonly CrossCheck[] = [
   },
   {
     needs: ["nodes", "legacy"],
-    check: ({ nodes, legacy, lab }) =>
-      lab
+    check: (env) =>
+      isDisposableEnvironment(env)
         ? []
         : [
-            ...nodes.map((node, i) => ({ at: `nodes[${i}]`, ssh: node.ssh })),
-            { at: "legacy.host", ssh: legacy.host.ssh },
+            ...env.nodes.map((node, i) => ({ at: `nodes[${i}]`, ssh: node.ssh })),
+            { at: "legacy.host", ssh: env.legacy.host.ssh },
           ].flatMap(({ at, ssh }) =>
             ssh.hostKey
               ? []
@@ -131,47 +129,11 @@ const CHECKS: readonly CrossCheck[] = [
                 ],
           ),
   },
-  {
-    needs: ["protect", "vultr", "tailnet", "lab"],
-    check: ({ protect, vultr, tailnet, lab }) => {
-      if (!lab) return [];
-      const reportMustBeFalse = (path: string, message: string) => [{ path, message, example: false }];
-      return [
-        ...(protect
-          ? reportMustBeFalse(
-              "protect",
-              "is true in a lab: `gvfx lab down` could not destroy its resources; set it to false",
-            )
-          : []),
-        ...(vultr.enabled
-          ? reportMustBeFalse(
-              "vultr.enabled",
-              "is true in a lab, whose witness is a container; set it to false, with the reason",
-            )
-          : []),
-        ...(tailnet.enabled && !lab.tailnet
-          ? reportMustBeFalse(
-              "tailnet.enabled",
-              "is true in a lab, which uses a Docker network; set it to false, with the reason, or give the lab a tailnet (lab.tailnet)",
-            )
-          : []),
-        ...(isTailnetAddress(lab.network.subnet) === (lab.tailnet === undefined)
-          ? []
-          : [
-              {
-                path: "lab.network.subnet",
-                message: lab.tailnet
-                  ? "is inside 100.64.0.0/10, which the lab's tailnet uses: tailscaled drops that range on any other network"
-                  : "must be inside 100.64.0.0/10, so every rule about tailnet addresses holds",
-                example: lab.tailnet ? "198.18.127.0/24" : "100.127.0.0/24",
-              },
-            ]),
-      ];
-    },
-  },
+  ...(SANDBOX?.checks ?? []),
   {
     needs: ["vultr", "witness"],
-    check: ({ vultr, witness, lab }) => {
+    check: (env) => {
+      const { vultr, witness } = env;
       const findings: ValidationFinding[] = [];
       if (!vultr.enabled && !witness.tailnetAddress)
         findings.push({
@@ -179,7 +141,7 @@ const CHECKS: readonly CrossCheck[] = [
           message: "is missing, and Vultr does not create the witness: set the existing machine's address",
           example: "100.64.0.13",
         });
-      if (!vultr.enabled && !witness.ssh.hostKey && !lab)
+      if (!vultr.enabled && !witness.ssh.hostKey && !isDisposableEnvironment(env))
         findings.push({
           path: "witness.ssh.hostKey",
           message: "is missing, and Vultr does not create the witness: set its public host key",
@@ -377,7 +339,7 @@ const CHECKS: readonly CrossCheck[] = [
           ];
     },
   },
-  { needs: ["dataPlane", "vault", "lab"], check: validateBackupSettings },
+  { needs: ["dataPlane", "vault", ...SANDBOX_SECTION], check: validateBackupSettings },
   { needs: ["nodes", "witness", "consul"], check: validateExistingConsulAgents },
   { needs: ["nodes", "witness", "nomad"], check: validateNomadAdoption },
   { needs: ["coverage"], check: validateCoverageWindows },
@@ -416,18 +378,20 @@ const CHECKS: readonly CrossCheck[] = [
     },
   },
   { needs: ["lease", "nomad"], check: validateLeaseTimings },
-  { needs: ["dataMove", "lease", "lab"], check: validateDataMoveSettings },
+  { needs: ["dataMove", "lease", ...SANDBOX_SECTION], check: validateDataMoveSettings },
   {
-    needs: ["lease", "consul", "lab"],
-    check: ({ lease: { fallback }, consul, lab }) => {
+    needs: ["lease", "consul", ...SANDBOX_SECTION],
+    check: (env) => {
+      const { consul } = env;
+      const { fallback } = env.lease;
       const path = "lease.fallback.ca";
       if (!fallback.enabled) return [];
-      if (fallback.ca && "file" in fallback.ca && !lab)
+      if (fallback.ca && "file" in fallback.ca && !isDisposableEnvironment(env))
         return [
           {
             path: `${path}.file`,
             message:
-              "is allowed only in a lab: elsewhere synth reads no files, to stay reproducible; set pem to the certificate's text",
+              "is not allowed for real machines: their synth reads no files, to stay reproducible; set pem to the certificate's text",
           },
         ];
       if (fallback.ca || !consul.address.startsWith("https:")) return [];
@@ -477,7 +441,7 @@ const CHECKS: readonly CrossCheck[] = [
         ? [
             {
               path: "requireImageDigests",
-              message: "is false while protect is true: only the lab may deploy an image without a digest",
+              message: "is false while protect is true: a protected environment deploys no image without a digest",
               example: true,
             },
           ]

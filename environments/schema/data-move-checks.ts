@@ -3,6 +3,7 @@ import { isStoredInPostgres, POSTGRES_STORAGE_FLAGS } from "../../contracts/app-
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../schema";
 import type { ValidationFinding } from "./finding";
+import { isDisposableEnvironment } from "../sandbox";
 
 /**
  * Extra time, beyond `lease.stopGrace`, needed to stop a worker that holds the Consul lease: killing its processes, and
@@ -10,17 +11,14 @@ import type { ValidationFinding } from "./finding";
  */
 const STOP_TIME_AFTER_GRACE = Duration.seconds(7);
 
-export function validateDataMoveSettings({
-  dataMove,
-  lease,
-  lab,
-}: Pick<Environment, "dataMove" | "lease" | "lab">): ValidationFinding[] {
+export function validateDataMoveSettings(env: Environment): ValidationFinding[] {
+  const { dataMove, lease } = env;
   const findings: ValidationFinding[] = [];
-  if (dataMove.app?.from === "folder" && !lab)
+  if (dataMove.app?.from === "folder" && !isDisposableEnvironment(env))
     findings.push({
       path: "dataMove.app.from",
       message:
-        "is \"folder\" outside a lab: the platform's Convex would get this repository's doubles of the app's " +
+        "is \"folder\" for real machines: the platform's Convex would get this repository's doubles of the app's " +
         "functions; name the app's repository and the commit that runs on the legacy host",
       example: "repository",
     });

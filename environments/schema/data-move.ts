@@ -17,7 +17,7 @@ export const dataMoveSchema = z.strictObject({
   app: z
     .discriminatedUnion("from", [
       z.strictObject({
-        /** Kind of source. `"folder"` is for a lab only. */
+        /** Kind of source. `"folder"` is not for real machines. */
         from: z.literal("repository"),
         /** Git URL of the app. */
         repository: nonEmpty("git@git.example.com:trading/tv-goldviewfx.git"),
@@ -28,13 +28,13 @@ export const dataMoveSchema = z.strictObject({
         ),
       }),
       /**
-       * Reads the app's Convex functions from a folder of the platform's repository. Only for a lab, whose Convex test
+       * Reads the app's Convex functions from a folder of the platform's repository. Only for a sandbox, whose Convex test
        * double never runs them.
        */
       z.strictObject({
         from: z.literal("folder"),
         /** Directory in this repository. */
-        folder: checkoutPathSchema("lab/convex-app"),
+        folder: checkoutPathSchema("convex-app"),
       }),
     ])
     .optional(),

@@ -28,7 +28,7 @@ export const leaseSchema = z.strictObject({
        */
       enabled: z.literal(true),
       /**
-       * CA certificate of the Consul servers, embedded in the job (`file` only in a lab). Omit it only if
+       * CA certificate of the Consul servers, embedded in the job (`file` is not for real machines). Omit it only if
        * `consul.address` is HTTP.
        */
       ca: caCertificateSchema.optional(),

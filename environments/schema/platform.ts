@@ -42,7 +42,7 @@ export const imagesSchema = z.strictObject({
    * File of pinned digests. A missing file pins nothing.
    * @default "images.lock.json"
    */
-  lockFile: nonEmpty(".gvfx/lab/images.lock.json").optional(),
+  lockFile: nonEmpty("images.lock.json").optional(),
   /**
    * Total size of the container images on a node. `gvfx doctor` requires disk space for two versions of them.
    * @default "10GiB"

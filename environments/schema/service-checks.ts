@@ -2,9 +2,8 @@
 import { posix } from "node:path";
 import { DECLARED_SERVICE_PREFIX, parseSecretEntry } from "../../contracts/declared-services";
 import { buildEnvContract } from "../../contracts/env";
-import { APP_IMAGE_ROLES, UNPINNED_DIGEST } from "../../contracts/images";
+import { APP_IMAGE_ROLES, UNPINNED_DIGEST, IMAGE_NAME_PATTERN } from "../../contracts/images";
 import { SECRET_LIKE_NAME_PATTERN, SECRETS, buildSecretCatalog, type Secret } from "../../contracts/secrets";
-import { IMAGE_NAME_PATTERN } from "../../contracts/service-images";
 import { TRADINGVIEW_COOKIES } from "../../contracts/tradingview";
 import type { Environment } from "../schema";
 import { findKeyError, findSettingError, MIN_MEMORY_MIB, WORKER_COMMAND } from "./app-checks";

@@ -1,7 +1,6 @@
 /** Schema of the `services` section, which declares the operator's own long-running services: docs/guides/extend.md. */
 import * as z from "zod";
-import { APP_IMAGE_ROLES } from "../../contracts/images";
-import { IMAGE_NAME_PATTERN } from "../../contracts/service-images";
+import { APP_IMAGE_ROLES, IMAGE_NAME_PATTERN } from "../../contracts/images";
 import { count, dnsLabel, nonEmpty, portNumber, size, withExample } from "./fields";
 
 const containerPath = withExample(z.string().regex(/^\/./, "must be an absolute path in the container"), "/data");

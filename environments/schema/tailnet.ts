@@ -82,6 +82,6 @@ export const tailnetSchema = z.discriminatedUnion("enabled", [
   z.strictObject({
     enabled: z.literal(false),
     /** Why the tailnet is not managed. */
-    reason: nonEmpty("the lab's network is a container network in the same range"),
+    reason: nonEmpty("the machines share a container network in the same range"),
   }),
 ]);

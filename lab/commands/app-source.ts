@@ -5,11 +5,12 @@ import { containerName } from "../constructs/names";
 import { TESTED_TAGS, type ImageRole } from "../../contracts/images";
 import { ProblemError } from "../../contracts/problem";
 import { readText } from "../../contracts/text-file";
-import type { Environment, Lab } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
 import { DockerClient } from "../../scripts/systems/docker";
 import { run } from "../../scripts/systems/run";
 import { parseList } from "../../scripts/command/options";
 import { listChromiumBuildArguments } from "../../scripts/deploy/images/build";
+import type { Lab } from "../environments/schema";
 
 /** Docker tag of the images that are built from a local checkout of the app. */
 export const LOCALLY_BUILT_APP_IMAGE_TAG = "app-source";

@@ -3,7 +3,6 @@ import { Command, Option } from "commander";
 import { loadEnvironment } from "../../environments/load";
 import { createCommandActionFactory } from "../../scripts/systems/command-context";
 import type { CommandIo } from "../../scripts/command/io";
-import { requireLab } from "../../scripts/systems/connect";
 import { formatLabUrls, deployLab, formatLabComponentsTable } from "./up";
 import { readAppCheckoutSettings } from "./app-source";
 import { registerBreakCommand, registerHealCommand } from "./break/command";
@@ -18,6 +17,7 @@ import type { StepTiming } from "../../scripts/procedure/runner";
 import { CUTOVER_SIDES, type CutoverSide } from "../../scripts/systems/sides";
 import { declareExitCodes, EXIT_CODE } from "../../scripts/command/exit-codes";
 import { declareModes, refuseFlags } from "../../scripts/command/modes";
+import { requireLab } from "../environments/require-lab";
 
 interface LabCommandDependencies extends CommandIo {
   /** Whether to show progress as a live task list. @default whether standard output is a terminal */

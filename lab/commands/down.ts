@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { ERRORED_STATE_FILE } from "../../constructs/state/unsaved-state";
 import { getGvfxEnvValue } from "../../environments/load";
 import { outputFolder } from "../../environments/output";
-import type { Environment, Lab } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
 import { containerName } from "../constructs/names";
 import { DockerClient } from "../../scripts/systems/docker";
 import { SSH_FOLDER } from "../systems/ssh-login";
@@ -19,6 +19,7 @@ import { listLabStacks, synthesizeLab } from "./terraform";
 import { findLocalStateFile } from "../../scripts/systems/terraform/local-states";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { standaloneTradingCliPath } from "../../scripts/trading/emergency/save";
+import type { Lab } from "../environments/schema";
 
 interface LabTeardownOptions {
   /**

@@ -1,11 +1,10 @@
 /** `gvfx lab exec`: runs a command on a machine, or in a job's container. */
 import type { Command } from "commander";
-import type { Environment, Lab } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
 import { readLabEndpointsAndCredentials } from "../systems/credentials";
 import { createCommandActionFactory } from "../../scripts/systems/command-context";
 import type { CommandIo } from "../../scripts/command/io";
 import { DockerClient } from "../../scripts/systems/docker";
-import { requireLab } from "../../scripts/systems/connect";
 import { listLabMachines, type LabMachineDefinition } from "../systems/machines";
 import { createLabClients } from "../systems/clients";
 import type { NomadAllocation } from "../../scripts/systems/nomad/client";
@@ -13,6 +12,8 @@ import { selectTask, runningTasks } from "../../scripts/health/logs-and-exec/tas
 import { resolveJobName, type JobSections } from "../../scripts/systems/nomad/job-names";
 import { declareExitCodes } from "../../scripts/command/exit-codes";
 import { declareModes, refuseFlags } from "../../scripts/command/modes";
+import { requireLab } from "../environments/require-lab";
+import type { Lab } from "../environments/schema";
 
 interface ExecOptions {
   /**

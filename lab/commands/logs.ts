@@ -1,10 +1,9 @@
 /** `gvfx lab logs`: shows the logs of a machine, one of its systemd units, or a job's tasks. */
 import { Option, type Command } from "commander";
-import type { Environment, Lab } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
 import { createCommandActionFactory } from "../../scripts/systems/command-context";
 import type { CommandIo } from "../../scripts/command/io";
 import { declareModes } from "../../scripts/command/modes";
-import { requireLab } from "../../scripts/systems/connect";
 import { readLabEndpointsAndCredentials } from "../systems/credentials";
 import { DockerClient } from "../../scripts/systems/docker";
 import { listLabMachines, type LabMachineDefinition } from "../systems/machines";
@@ -13,6 +12,8 @@ import type { NomadClient } from "../../scripts/systems/nomad/client";
 import { printJobLogs } from "../../scripts/health/logs-and-exec/job-logs";
 import { SYSTEMD_UNITS_WITH_VIEWABLE_LOGS, parseLineCount } from "../../scripts/health/logs-and-exec/options";
 import { resolveJobName } from "../../scripts/systems/nomad/job-names";
+import { requireLab } from "../environments/require-lab";
+import type { Lab } from "../environments/schema";
 
 type SystemdLogUnit = (typeof SYSTEMD_UNITS_WITH_VIEWABLE_LOGS)[number];
 

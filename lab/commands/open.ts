@@ -5,8 +5,8 @@ import { createCommandActionFactory } from "../../scripts/systems/command-contex
 import type { CommandIo } from "../../scripts/command/io";
 import { declareModes } from "../../scripts/command/modes";
 import type { EndpointListingOptions } from "../../scripts/systems/connection";
-import { requireLab } from "../../scripts/systems/connect";
 import { formatLabEndpoints, type LabEndpointDependencies } from "../systems/endpoints";
+import { requireLab } from "../environments/require-lab";
 
 interface OpenCommandDependencies extends CommandIo {
   /** Overrides how credentials are read and written. @default the local lab's files */

@@ -1,12 +1,13 @@
 /** Checks that this machine can run the lab, before anything is built. */
 import { createServer } from "node:net";
 import { containerName } from "../constructs/names";
-import type { Environment, Lab } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
 import { DockerClient } from "../../scripts/systems/docker";
 import { readStackOutputs } from "../../scripts/systems/terraform/state-outputs";
 import { run } from "../../scripts/systems/run";
 import { terraformBinary } from "../../scripts/systems/terraform/binary";
 import { requireSupportedEngine } from "./docker-engine";
+import type { Lab } from "../environments/schema";
 
 /** Checks for Docker, Terraform and ssh, for a conflicting lab, and for busy ports. @throws Error that lists every problem found */
 export async function checkLabPrerequisites(env: Environment, lab: Lab): Promise<void> {

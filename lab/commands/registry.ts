@@ -11,9 +11,8 @@ import {
   type LockedImage,
   type LockRole,
 } from "../../contracts/images";
-import { listServiceImages, type ServiceImage } from "../../contracts/service-images";
 import { containerName } from "../constructs/names";
-import type { Environment, Lab } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
 import { readImageLock } from "../../environments/files";
 import { Duration } from "../../contracts/units";
 import { updateImageLock } from "../../scripts/systems/image-lock";
@@ -24,6 +23,8 @@ import { DockerClient, DockerError } from "../../scripts/systems/docker";
 import { hasManifest, isRegistryUp } from "../../scripts/systems/registry";
 import { retry } from "../../runtime/shared/retry";
 import { LOCALLY_BUILT_APP_IMAGE_TAG } from "./app-source";
+import type { Lab } from "../environments/schema";
+import { listServiceImages, type ServiceImage } from "../../environments/service-images";
 
 /**
  * Number of polls while waiting for the registry or a node's Docker daemon: four minutes in total. The machines are
@@ -80,7 +81,7 @@ export class LabRegistry {
         'the lab has no lock file of its own (images.lockFile), and would overwrite the committed one; set it, for example to ".gvfx/lab/images.lock.json"',
       );
     this.lockFile = env.images.lockFile;
-    this.services = listServiceImages(env, UNPINNED_IMAGES).filter(({ isCopiedToLab }) => isCopiedToLab);
+    this.services = listServiceImages(env, UNPINNED_IMAGES).filter(({ isCopiedToSandbox }) => isCopiedToSandbox);
   }
 
   lock(): ImageLock {

@@ -4,9 +4,8 @@
  */
 import { chmodSync, mkdirSync } from "node:fs";
 import { getGvfxEnvValue } from "../../environments/load";
-import { isOwnStack } from "../../contracts/stacks";
 import { outputFolder } from "../../environments/output";
-import type { Environment, Lab } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
 import { readLabEndpointsAndCredentials } from "../systems/credentials";
 import {
   selectLocalImagesToPush,
@@ -39,6 +38,8 @@ import type { CutoverSide } from "../../scripts/systems/sides";
 import { connectToLegacyHost, findWorkersWithoutLease } from "../../scripts/systems/legacy/connect";
 import { connectToProcedureClaimStore } from "../../scripts/procedure/open-claims";
 import { requireNoCrashLoopingContainer } from "./crash-loops";
+import { isOwnStack } from "../../environments/sandbox";
+import type { Lab } from "../environments/schema";
 
 interface LabDeployOptions {
   /**

@@ -4,11 +4,11 @@ import type { Value } from "convex/values";
 import { importSnapshot } from "../../migration/systems/convex-import";
 import type { ConvexInstance } from "../../scripts/systems/convex/instance";
 import { request, requireJson } from "../../scripts/systems/http";
-import { ABANDONED_RUN_STATUS, closeRunningIngestionRuns, INGESTION_RUNS_TABLE } from "../../migration/convex/runs";
 import { createChangeLogCheckpoint, findTablesWrittenSince } from "../../migration/convex/write-marker";
 import { requireEqual, type ConformanceCheck } from "./check";
 import { exportValidSnapshot, requireInstanceMatchesSnapshot } from "./dataset";
 import { buildOneTableSnapshotFiles, importSnapshotFromFiles } from "./imports";
+import { ABANDONED_RUN_STATUS, closeRunningIngestionRuns, INGESTION_RUNS_TABLE } from "../../scripts/data/convex/runs";
 
 type StoredFileId = { readonly storageId: string };
 

@@ -7,8 +7,8 @@ import { encodeDocumentId, STORAGE_TABLE_NUMBER } from "../systems/convex-ids";
 import { importSnapshot, readImportTargetContents, type ImportResult } from "../../migration/systems/convex-import";
 import { serializeFields } from "../dataset/notation";
 import { STORAGE_DOCUMENTS_PATH, TABLE_LIST_PATH } from "../../migration/snapshot/members";
-import { INGESTION_RUNS_TABLE } from "../../migration/convex/runs";
 import { requireEqual, requireFailure, type ConformanceCheck, type ConformanceContext } from "./check";
+import { INGESTION_RUNS_TABLE } from "../../scripts/data/convex/runs";
 
 /** Convex table number for the test tables. It is higher than any that the generated data set or the schema uses. */
 const TABLE_NUMBER = 10_020;

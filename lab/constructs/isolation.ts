@@ -3,8 +3,8 @@
  * tailnet address would follow the host's routes, which on an operator's laptop lead to the real tailnet and the real
  * exchange.
  */
-import type { Lab } from "../../environments/schema";
 import { containerAddress } from "./names";
+import type { Lab } from "../environments/schema";
 
 /**
  * Placeholder address whose last octet is that of the Docker network's gateway. `containerAddress` converts it to the

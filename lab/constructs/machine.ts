@@ -6,10 +6,10 @@ import { Container, type ContainerConfig } from "@cdktf/provider-docker/lib/cont
 import { Volume } from "@cdktf/provider-docker/lib/volume";
 import { Construct } from "constructs";
 import { Duration } from "../../contracts/units";
-import type { Lab } from "../../environments/schema";
 import { isolatedResolver, isolationScript } from "./isolation";
 import { containerAddress, containerName, HEALTH_CHECK_LABEL } from "./names";
 import { hasAddressCheck, sidecarJoinScript, type TailnetJoinConfig } from "./membership";
+import type { Lab } from "../environments/schema";
 
 /** The fields of LabTailnet that a machine needs to join the tailnet. */
 interface LabTailnetAccess {

@@ -1,8 +1,8 @@
 /** The devices on the lab's tailnet, and each one's initial owner: a Tailscale user or ACL tags. */
-import type { Lab } from "../../environments/schema";
 import { tailnetTags } from "../../constructs/tailnet/tags";
 import { witnessTags } from "../../constructs/tailnet/policy";
 import type { TailnetEnvironment } from "../../constructs/tailnet/policy-types";
+import type { Lab } from "../environments/schema";
 
 /** Tailscale tag of the machines that simulate external services: the registry, the exchange and the alert receiver. */
 export const EXTERNAL_SERVICE_TAG = "tag:outside";

@@ -1,5 +1,5 @@
 /** Names and addresses of the lab's containers. */
-import type { Lab } from "../../environments/schema";
+import type { Lab } from "../environments/schema";
 
 /** Returns a machine's container name, which is also the prefix of its volume names. */
 export function containerName(machine: string): string {

@@ -22,7 +22,7 @@ const SPREAD = "...";
 
 /**
  * Returns the doc comments of the schema object that has exactly the given fields. If there is none, uses an object
- * that declares some of these fields and has a spread element (`...`), which may supply the rest.
+ * that declares some of these fields and has a spread element (`...`), and an object that declares the rest.
  */
 export function findFieldComments(
   comments: SchemaComments,
@@ -32,7 +32,10 @@ export function findFieldComments(
     const members = key.split(" ");
     return members.includes(SPREAD) && members.every((one) => one === SPREAD || names.includes(one));
   });
-  return comments.get(joinSortedFieldNames(names)) ?? (open === undefined ? {} : comments.get(open)!);
+  const exact = comments.get(joinSortedFieldNames(names));
+  if (exact || open === undefined) return exact ?? {};
+  const rest = names.filter((name) => !open.split(" ").includes(name));
+  return { ...comments.get(open), ...comments.get(joinSortedFieldNames(rest)) };
 }
 
 /**
@@ -42,6 +45,8 @@ export function findFieldComments(
 export function readSchemaComments(root: string): SchemaComments {
   const files = [
     "environments/schema.ts",
+    "lab/add-on/settings.ts",
+    "lab/environments/schema.ts",
     ...readdirSync(join(root, "environments/schema")).map((file) => `environments/schema/${file}`),
   ];
   const found = new Map<string, Record<string, string>>();

@@ -1,14 +1,12 @@
 /** `gvfx drill`: injects faults into the lab, and measures whether exactly one worker runs. */
-import { Command, Option } from "commander";
+import { Option, type Command } from "commander";
 import { loadEnvironment } from "../../environments/load";
 import { createCommandActionFactory } from "../../scripts/systems/command-context";
 import type { CommandIo } from "../../scripts/command/io";
 import { parseList, parsePositiveInteger } from "../../scripts/command/options";
 import { EXIT_CODE, declareExitCodes } from "../../scripts/command/exit-codes";
 import { declareModes } from "../../scripts/command/modes";
-import { requireLab } from "../../scripts/systems/connect";
 import { replaceFile } from "../../scripts/systems/replace-file";
-import { registerAccessDrill, type AccessDrillDependencies } from "../../scripts/drill/access/command";
 import { DRILL_CASES, findCasesById } from "./cases";
 import { openDrillLab } from "./local-lab";
 import { createDrillProgressDisplay } from "./progress";
@@ -18,8 +16,9 @@ import { DRILL_SUMMARY_PATH, serializeReportSummary } from "./report/json";
 import { hasRunPassed } from "./result";
 import { ResultFolder } from "./result-folder";
 import { runSingletonDrill, writeDrillReportFiles } from "./singleton";
+import { requireLab } from "../environments/require-lab";
 
-interface DrillDependencies extends CommandIo, AccessDrillDependencies {
+interface DrillDependencies extends CommandIo {
   /** Whether to show a live progress line. @default true if standard output is a terminal, outside CI */
   readonly terminal?: boolean;
   /** Runs the singleton drill. @default runSingletonDrill, on the local lab */
@@ -36,10 +35,10 @@ interface SingletonFlags {
   readonly again?: readonly string[];
 }
 
-export function drillCommand(io: DrillDependencies = {}): Command {
+/** Adds the drills that need a lab to `command`, and returns it. */
+export function addLabDrills(command: Command, io: DrillDependencies = {}): Command {
   const { variables = process.env, drill = runSingletonDrill } = io;
   const { terminal = (process.stdout.isTTY ?? false) && !variables.CI } = io;
-  const command = new Command("drill").description("inject faults and measure their effects");
   const run = createCommandActionFactory(() => loadEnvironment(variables.GVFX_ENV ?? "lab"), io, { interrupt: {} });
 
   declareModes(declareExitCodes(command.command("singleton"), { onError: EXIT_CODE.failed }), {
@@ -107,9 +106,6 @@ export function drillCommand(io: DrillDependencies = {}): Command {
       }),
     );
 
-  // This drill injects no fault, so it defaults to the operator's environment instead of the lab.
-  const runOnSelected = createCommandActionFactory(() => loadEnvironment(variables.GVFX_ENV), io, { interrupt: {} });
-  registerAccessDrill(command, runOnSelected, io);
   registerRecoveryDrill(command, run, io.recovery);
 
   declareModes(declareExitCodes(command.command("report"), { onError: EXIT_CODE.failed }), "reads")

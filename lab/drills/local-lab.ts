@@ -3,7 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { JOBS } from "../../contracts/services";
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
-import type { Environment, Lab } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
 import { ConsulCluster } from "../../scripts/systems/consul/cluster";
 import { request } from "../../scripts/systems/http";
 import { connect } from "../../scripts/systems/connect";
@@ -33,6 +33,7 @@ import { CommandInterrupted } from "../../scripts/command/errors";
 import { WORKER_WITHOUT_LEASE_JOB_ID, WorkerHeartbeatStore } from "./tick-record";
 import { WorkerHeartbeatReader } from "./tick-reader";
 import { DrillWorkerJobController } from "./worker-jobs";
+import type { Lab } from "../environments/schema";
 
 /** A lab that is prepared for a drill, and the function that restores it afterwards. */
 export interface DrillLabSession {

@@ -22,23 +22,8 @@ interface DrillProgressProps {
 }
 
 const SECOND_MS = 1_000;
-/**
- * Minimum time between progress lines. A request that blocks for its 15 s timeout can stretch the interval to about 30
- * s.
- */
-const PROGRESS_INTERVAL_MS = 15_000;
 /** Longest time without output while a drill case runs, if no live status line is shown (as in CI). */
 const MAX_SILENCE_MS = 30_000;
-
-/** Returns a function that passes a line to `say` at most once every `PROGRESS_INTERVAL_MS`. */
-export function createProgressReporter(clock: { now(): number }, say: (line: string) => void): (line: string) => void {
-  let last = clock.now();
-  return (line) => {
-    if (clock.now() - last < PROGRESS_INTERVAL_MS) return;
-    last = clock.now();
-    say(line);
-  };
-}
 
 export function createDrillProgressDisplay({
   terminal,

@@ -1,6 +1,6 @@
 /** Runs the singleton drill from setup to report. Used by the command and the end-to-end tests. */
 import { join } from "node:path";
-import type { Environment, Lab } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
 import { replaceFile } from "../../scripts/systems/replace-file";
 import type { DrillCase } from "./case";
 import { DRILL_CASES } from "./cases";
@@ -13,6 +13,7 @@ import { serializeFullReport } from "./report/json";
 import { renderDrillReportPage } from "./report/page";
 import type { DrillReport } from "./result";
 import { ResultFolder } from "./result-folder";
+import type { Lab } from "../environments/schema";
 
 interface SingletonDrillOptions {
   readonly cases: readonly DrillCase[];

@@ -111,3 +111,6 @@ export const labSchema = z.strictObject({
     }),
   ),
 });
+
+/** The `lab` section of an environment. */
+export type Lab = z.output<typeof labSchema>;

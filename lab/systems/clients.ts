@@ -1,11 +1,12 @@
 /** Creates clients for the lab's Nomad and Consul, using each machine's published loopback port. */
-import type { Environment, Lab } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { ConsulClient } from "../../scripts/systems/consul/client";
 import type { LabEndpointsAndCredentials } from "./credentials";
 import { listLabMachines, filterNomadServers, findPublishedPortAddress, type LabMachineDefinition } from "./machines";
 import { NomadClient } from "../../scripts/systems/nomad/client";
+import type { Lab } from "../environments/schema";
 
 /**
  * Response timeout. Short, because the lab is local: a server that takes longer is paused or partitioned, and is

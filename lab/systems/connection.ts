@@ -2,7 +2,7 @@
 import { ProblemError } from "../../contracts/problem";
 import { CLUSTER_PORTS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
-import type { Environment, Lab } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
 import { readCredentials } from "../../scripts/systems/credentials";
 import type { ProcessEnvVariables } from "../../scripts/command/io";
 import type { DockerClient } from "../../scripts/systems/docker";
@@ -24,6 +24,7 @@ import { listLabMachines, findPublishedPortAddress } from "./machines";
 import { listLabProbeHosts } from "./probe-hosts";
 import { writeLabIdentityFile } from "./ssh-login";
 import { allowInDryRun } from "../../scripts/command/write-guard";
+import type { Lab } from "../environments/schema";
 
 /**
  * Response timeout before trying the next server. The lab is local, so a server that takes longer is paused or

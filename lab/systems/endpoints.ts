@@ -1,12 +1,13 @@
 /** A lab's endpoints and their credentials. Tokens are shown only on request. */
 import { quoteShellWord } from "../../contracts/shell";
-import type { Environment, Lab } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
 import { buildNomadCaEnvVariables } from "../../scripts/systems/client-variables";
 import type { EndpointListingOptions } from "../../scripts/systems/connection";
 import { readHeadscaleApiKey, readLabEndpointsAndCredentials, type LabEndpointsAndCredentials } from "./credentials";
 import { listLabMachines, findPublishedPortAddress } from "./machines";
 import { listSshEndpoints, writeSshLoginFiles } from "./ssh-login";
 import { writeCaCertificateFile } from "./variables";
+import type { Lab } from "../environments/schema";
 
 /** Paths of the PEM files of the lab's two CAs. */
 interface CaFiles {

@@ -1,7 +1,8 @@
 /** Lists the lab's machines from the environment's settings. */
 import { EXTRA_CLIENT_MACHINE, DOWNLOAD_SERVER_MACHINE } from "../constructs/members";
 import { containerAddress, containerName, HEADSCALE_DUMMY_ADDRESS } from "../constructs/names";
-import type { Environment, Lab } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
+import type { Lab } from "../environments/schema";
 
 /** The purpose of a lab machine. A `node` runs Docker and a Nomad client in addition to a Nomad server. */
 type MachineRole =

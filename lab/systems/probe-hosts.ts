@@ -5,9 +5,10 @@ import { containerName } from "../constructs/names";
 import { EXIT_NODE_TAG, listLabTailnetDevices } from "../constructs/members";
 import { tailnetMachines } from "../../constructs/tailnet/parties";
 import { requireTailnetEnvironment } from "../../constructs/tailnet/policy";
-import type { Environment, Lab } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
 import type { DockerClient } from "../../scripts/systems/docker";
 import type { NetworkProbeHost } from "../../scripts/systems/connection";
+import type { Lab } from "../environments/schema";
 
 export function listLabProbeHosts(given: Environment, lab: Lab, engine: DockerClient): NetworkProbeHost[] {
   const env = requireTailnetEnvironment(given);

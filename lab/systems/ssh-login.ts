@@ -1,11 +1,12 @@
 /** Writes the private key and known_hosts file that ssh needs to log in to the lab's machines. */
 import { join, resolve } from "node:path";
 import { CLUSTER_PORTS } from "../../contracts/services";
-import type { Environment, Lab } from "../../environments/schema";
+import type { Environment } from "../../environments/schema";
 import { replaceFile } from "../../scripts/systems/replace-file";
 import { readLabEndpointsAndCredentials, type LabEndpointsAndCredentials } from "./credentials";
 import { listLabMachines, findPublishedPortAddress } from "./machines";
 import { allowInDryRun } from "../../scripts/command/write-guard";
+import type { Lab } from "../environments/schema";
 
 export const SSH_FOLDER = ".gvfx/lab/ssh";
 

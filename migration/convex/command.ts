@@ -1,30 +1,23 @@
-/** `gvfx data export`, `import`, `close-runs` and `admin-key`: the commands that operate on a running Convex. */
+/** `gvfx data export` and `import`: copy the data of a running Convex to a snapshot, and back. */
 import { resolve } from "node:path";
-import { Command, Option } from "commander";
+import { Command } from "commander";
 import type { Environment } from "../../environments/schema";
-import { createCommandActionFactory, type CommandContext } from "../../scripts/systems/command-context";
+import type { CommandContext } from "../../scripts/systems/command-context";
 import type { CommandIo } from "../../scripts/command/io";
 import { UserError } from "../../scripts/command/errors";
 import { EXIT_CODE } from "../../scripts/command/exit-codes";
 import { declareModes } from "../../scripts/command/modes";
 import { withClaim, createContinueWithoutClaimOption } from "../../scripts/procedure/open-claims";
 import type { Connection } from "../../scripts/systems/connection";
-import { CUTOVER_SIDES, type CutoverSide } from "../../scripts/systems/sides";
+import type { CutoverSide } from "../../scripts/systems/sides";
 import { validateSnapshot } from "../snapshot/validate";
-import { secretStoreName } from "../../scripts/systems/secret-store";
-import { openAdminKeyStore, type AdminKeyStore } from "../../scripts/systems/convex/admin-key-store";
 import { compareSnapshotWithConvex } from "./file-comparison";
-import { ConvexFailure } from "../../scripts/systems/convex/api";
-import { createConvexAccess } from "../../scripts/systems/convex/access";
-import { explainConvexError } from "../../scripts/systems/convex/error-hints";
 import { exportSnapshot } from "./export";
 import { backUpAfterImport, formatPostImportBackupResult } from "./import-backup";
 import { requireImportCapacity } from "./import-guard";
 import { withPostgresImportMode } from "./import-mode";
 import { connectToPlatformStorage, type PlatformStorage } from "./platform-storage";
 import { importSnapshotWithCli, importSnapshot, type ImportTargetContents } from "../systems/convex-import";
-import { RUN_CLOSED_BY_IMPORT_ERROR_SUMMARY, closeRunningIngestionRuns, type ClosedIngestionRuns } from "./runs";
-import { localDataPath, createConvexClients, type ConvexDependencies } from "./sides";
 import { createAcceptLowMemoryOption, requireSafeSqliteTableScan } from "./sqlite-export";
 import {
   formatComparison,
@@ -32,10 +25,11 @@ import {
   formatSnapshotProblems,
   formatSnapshotSummary,
 } from "./format-results";
+import { closeRunningIngestionRuns, formatClosedRuns } from "../../scripts/data/convex/runs";
+import { localDataPath, createConvexClients, type ConvexDependencies } from "../../scripts/data/convex/sides";
+import { createConvexActionFactory, createSideOption, CREDENTIALS_HELP } from "../../scripts/data/convex/action";
 
 interface ConvexCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {
-  /** Opens the secret store that holds Convex's admin key. @default the environment's secret store */
-  readonly keys?: (connection: Connection) => AdminKeyStore;
   /**
    * Creates the client for the disks, database and backups that Convex on Nomad uses.
    * @default reaches the app nodes over SSH
@@ -50,12 +44,6 @@ interface ExportFlags {
   readonly acceptLowMemory: boolean;
 }
 
-interface AdminKeyFlags {
-  readonly side: CutoverSide;
-  readonly store: boolean;
-  readonly show: boolean;
-}
-
 interface ImportFlags {
   readonly to: CutoverSide;
   readonly replaceEverything: boolean;
@@ -67,22 +55,13 @@ interface ImportFlags {
 }
 
 export function convexCommands(environment: () => Environment, io: ConvexCommandDependencies = {}): Command[] {
-  const {
-    keys = openAdminKeyStore,
-    access: open = createConvexAccess,
-    storage: openStorage = connectToPlatformStorage,
-  } = io;
-  const run = createCommandActionFactory(environment, io, {
-    explain: explainConvexError,
-    interrupt: { result: "Interrupted. Run the same command again: it resumes where that is possible." },
-  });
+  const { storage: openStorage = connectToPlatformStorage } = io;
+  const run = createConvexActionFactory(environment, io);
   const convexOf = ({ signal, say }: CommandContext): ConvexDependencies => ({ signal, say, access: io.access });
-  const side = (flags: string, description: string): Option =>
-    new Option(flags, description).choices(CUTOVER_SIDES).makeOptionMandatory();
 
   const exportCommand = declareModes(new Command("export"), "writes")
     .description("export Convex and its stored files to a snapshot, and validate it")
-    .addOption(side("--from <side>", "which side's Convex"))
+    .addOption(createSideOption("--from <side>"))
     .option(
       "--out <file>",
       "output file; must not exist (default: .gvfx/<environment>/data/snapshots/<side>-<time>.zip)",
@@ -119,7 +98,7 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
   const importCommand = declareModes(new Command("import"), "writes")
     .description("validate a snapshot, permanently replace all data in Convex with it, and verify the result")
     .argument("<file>", "the snapshot")
-    .addOption(side("--to <side>", "which side's Convex"))
+    .addOption(createSideOption("--to <side>"))
     .option("--replace-everything", "permanently delete the target's data; required unless it is empty", false)
     .option("--without-files", "accept a snapshot that was exported without stored files", false)
     .option(
@@ -204,92 +183,8 @@ export function convexCommands(environment: () => Environment, io: ConvexCommand
       }),
     );
 
-  const closeRuns = declareModes(new Command("close-runs"), "writes")
-    .description("mark running ingestion runs as abandoned; stop the worker first, or its current run is marked too")
-    .addOption(side("--on <side>", "which side's Convex"))
-    .addOption(createContinueWithoutClaimOption())
-    .option("--json", "print the result as JSON", false)
-    .addHelpText("after", `${CREDENTIALS_HELP}\n\nExit status: 0 all closed, 1 some could not be closed, 2 error.`)
-    .action(
-      run(async (task, { on, yes }: { readonly on: CutoverSide; readonly yes: boolean }) => {
-        const { instance } = await createConvexClients(task.connection, on, convexOf(task));
-        const runs = await withClaim({ ...task, yes }, "import", () => closeRunningIngestionRuns(instance));
-        task.printResult({ environment: task.env.name, side: on, ...runs }, () => formatClosedRuns(runs));
-        return runs.withoutId.length > 0 ? EXIT_CODE.failed : EXIT_CODE.ok;
-      }),
-    );
-
-  const adminKey = declareModes(new Command("admin-key"), {
-    "--store [--side --show]": "writes",
-    "[--side --show]": "reads",
-  })
-    .description("derive the Convex admin key from the instance secret, check it, and optionally store it")
-    .addOption(
-      new Option("--side <side>", "which side's Convex; legacy's key is read from its host and never stored")
-        .choices(CUTOVER_SIDES)
-        .default("nomad"),
-    )
-    .option("--store", "write it to the secret store, so its readers need no access to the instance secret", false)
-    .option("--show", "print the key to standard output", false)
-    .addHelpText("after", `${CREDENTIALS_HELP}\n\nExit status: 0 Convex accepts the key, 1 Convex rejects it, 2 error.`)
-    .action(
-      run(async (task, { side: of, store, show }: AdminKeyFlags) => {
-        const { connection, say, logError, write } = task;
-        const storeName = secretStoreName(task.env);
-        if (of === "legacy" && store)
-          throw new Error(
-            "the admin key of legacy's Convex is never stored: it comes from legacy.commands.convexAdminKey or LEGACY_CONVEX_ADMIN_KEY.\nFix: remove --store",
-          );
-        const found = of === "nomad" ? await keys(connection).read() : undefined;
-        const access = await open(connection, of);
-        const key = found?.key ?? (await access.adminKey());
-        if (store && found && !found.stored) {
-          await keys(connection).store(key);
-          say(`The admin key is stored in ${storeName} now, at ${keys(connection).path}.`);
-        } else if (found)
-          say(
-            found.stored
-              ? `The admin key is the one stored in ${storeName}, at ${keys(connection).path}${found.issued ? `, issued ${found.issued.toISOString()}` : ""}.`
-              : `The admin key was computed from INSTANCE_SECRET. It is not stored in ${storeName}; --store does that.`,
-          );
-        if (show) write(key);
-        const { instance } = await createConvexClients(connection, of, {
-          ...convexOf(task),
-          access: () => ({ ...access, adminKey: async () => key }),
-        });
-        const tables = await instance.tables().catch((error: unknown) => {
-          if (error instanceof ConvexFailure && error.reason === "key-refused") return error;
-          throw error;
-        });
-        const whose = `key of instance ${key.split("|")[0]}`;
-        if (tables instanceof Error) {
-          logError(
-            `Convex of ${of} at ${access.address} refuses the ${whose}: ` +
-              `the key was derived from a different instance name or secret` +
-              (of === "nomad" ? `.\nFix: deploy Convex with the secret stored in ${storeName}` : ""),
-          );
-          return EXIT_CODE.failed;
-        }
-        say(`Convex of ${of} at ${access.address} accepts the ${whose}, and has ${tables.length} tables.`);
-        return EXIT_CODE.ok;
-      }),
-    );
-  return [exportCommand, importCommand, closeRuns, adminKey];
+  return [exportCommand, importCommand];
 }
-
-function formatClosedRuns({ closed, withoutId }: ClosedIngestionRuns): string {
-  const left =
-    withoutId.length > 0
-      ? `\n${withoutId.length} runs stay open, because they have no id that the app can close them by: ${withoutId.slice(0, 5).join(", ")}`
-      : "";
-  if (closed === 0 && left === "") return "No ingestion run had to be closed.";
-  return `Ingestion runs closed: ${closed}. They were still marked as running ("${RUN_CLOSED_BY_IMPORT_ERROR_SUMMARY}").${left}`;
-}
-
-const CREDENTIALS_HELP = `
-The platform's admin key comes from the secret store, with NOMAD_TOKEN (the cutover operator's to read, the operator's
-to store) or, with Vault, VAULT_TOKEN and VAULT_CACERT. Legacy's is LEGACY_CONVEX_ADMIN_KEY, or over SSH the output of
-legacy.commands.convexAdminKey or the key of \`npx convex dev\`. The lab needs no credentials.`;
 
 const IMPORT_NOTES = `
 A snapshot has no functions, schema, environment variables or scheduled functions: see gvfx data move.

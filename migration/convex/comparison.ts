@@ -12,9 +12,9 @@ import type { ConvexCli } from "../../scripts/systems/convex/cli";
 import { exportSnapshot } from "./export";
 import type { ConvexInstance } from "../../scripts/systems/convex/instance";
 import { isTooLargeToQuery } from "./query-limit";
-import { isIngestionRunClosedByImport, INGESTION_RUNS_TABLE } from "./runs";
 import { checkStoredFiles } from "./stored-files";
 import { listDifferingFields, parseExportedDocument, type ConvexDocument } from "../../scripts/systems/convex/values";
+import { isIngestionRunClosedByImport, INGESTION_RUNS_TABLE } from "../../scripts/data/convex/runs";
 
 /** Number of oldest, and of newest, documents compared per table. One page is cheap for the backend. */
 const DEFAULT_SAMPLE_SIZE = 100;

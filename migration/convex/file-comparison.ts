@@ -5,8 +5,8 @@ import type { ProgressReporter } from "../../scripts/command/progress";
 import { openSnapshot } from "../snapshot/open";
 import type { SnapshotValidationReport, TableDiff } from "../snapshot/types";
 import { diffSnapshotWithInstanceExport, compareSnapshotWithInstance, type ComparisonReport } from "./comparison";
-import { localDataPath, createConvexClients, type ConvexDependencies } from "./sides";
 import { requireSafeSqliteTableScan } from "./sqlite-export";
+import { localDataPath, createConvexClients, type ConvexDependencies } from "../../scripts/data/convex/sides";
 
 /** Compares an already validated snapshot with a running Convex. @throws if either cannot be read */
 export async function compareSnapshotWithConvex(

@@ -14,7 +14,6 @@ import { DOCTOR_EXIT_CODE_BY_VERDICT } from "../../scripts/health/doctor/report"
 import { connectToProcedureClaimStore } from "../../scripts/procedure/open-claims";
 import { describeUnfinishedClaims, type HeldClaim } from "../../scripts/procedure/claims";
 import { withLocks } from "../../scripts/procedure/lock-lifetime";
-import { isDisposableEnvironment } from "../../scripts/systems/connect";
 import { replaceFile } from "../../scripts/systems/replace-file";
 import { listCutoverWarnings } from "../checklist/progress";
 import { findMissingSafeguards, formatMissingSafeguard } from "../safeguards";
@@ -38,6 +37,7 @@ import { buildAllCutoverSteps, type CutoverSteps } from "./steps/all";
 import { computeCutoverStatus, formatCutoverResult, formatPlan, formatStatus, formatUpkeepPlan } from "./format";
 import { previewSteps, repeatUpkeepSteps } from "./upkeep";
 import type { CutoverClients } from "./clients";
+import { isDisposableEnvironment } from "../../environments/sandbox";
 
 interface CutoverDependencies extends CommandIo {
   /**

@@ -35,7 +35,6 @@ import { redactSecrets } from "../../scripts/health/doctor/report";
 import { createTimeoutSignal, runChecks } from "../../scripts/health/doctor/runner";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../scripts/worker/lease-access";
 import type { Connection } from "../../scripts/systems/connection";
-import { isDisposableEnvironment } from "../../scripts/systems/connect";
 import { NomadApi, type NomadEndpoint } from "../../scripts/systems/nomad/api";
 
 import { computeRollbackTriggerStatus, judgeRollbackTriggers } from "./guardian";
@@ -59,6 +58,7 @@ import { ingestedPairs } from "../../contracts/markets";
 import { createAppApiReader } from "../../scripts/systems/app/reader";
 import { createFreshnessThresholds } from "../systems/thresholds";
 import { connectToPlatformDatabase } from "../../scripts/systems/platform-postgres";
+import { isDisposableEnvironment } from "../../environments/sandbox";
 
 /**
  * Matches the doctor checks that test a lab's host machine: disk speed and public DNS. A lab skips them, so that a

@@ -7,7 +7,6 @@ import { kvPaths } from "../../contracts/kv";
 import { listServiceJobs } from "../../contracts/services";
 import { resolveAppApiUrls } from "../../scripts/data/backfill/backfill-access";
 import { connectToPlatformStorage } from "../convex/platform-storage";
-import { localDataPath, createConvexClients, type ConvexClients } from "../convex/sides";
 import type { ProgressReporter } from "../../scripts/command/progress";
 import { copySnapshotWithEmptiedTables } from "../snapshot/reduce";
 import { omitCredentialVariables } from "../../scripts/systems/credentials";
@@ -39,6 +38,7 @@ import { findMissingSafeguards } from "../safeguards";
 import { createTimescaleMover } from "./adapters/timescale";
 import { createLegacyTradeStore } from "./adapters/trade-store";
 import { findEnabledTimescaleFlags } from "./steps/safety-checks";
+import { localDataPath, createConvexClients, type ConvexClients } from "../../scripts/data/convex/sides";
 
 const API_TOKEN_KEY = "API_TOKEN";
 

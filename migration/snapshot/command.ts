@@ -11,12 +11,12 @@ import { declareModes } from "../../scripts/command/modes";
 import { CUTOVER_SIDES, type CutoverSide } from "../../scripts/systems/sides";
 import { diffSnapshotWithConvex, compareSnapshotWithConvex } from "../convex/file-comparison";
 import { explainConvexError } from "../../scripts/systems/convex/error-hints";
-import type { ConvexDependencies } from "../convex/sides";
 import { formatComparison, formatSnapshotProblems, formatSnapshotSummary } from "../convex/format-results";
 import { diffSnapshots } from "./diff";
 import { formatSnapshotDiff } from "./text-diff";
 import { SnapshotError, type TableDiff } from "./types";
 import { validateSnapshot } from "./validate";
+import type { ConvexDependencies } from "../../scripts/data/convex/sides";
 
 interface SnapshotCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {}
 

@@ -38,7 +38,7 @@ export function parseObjectReference({
   };
 }
 
-/** Normalizes a SHA-256 to hex. Convex stores base64; the lab's test double of Convex stores hex or base64. */
+/** Normalizes a SHA-256 to hex. Convex stores base64; its test double stores hex or base64. */
 function normalizeHash(hash: string): string {
   return /^[0-9a-f]{64}$/.test(hash) ? hash : Buffer.from(hash, "base64").toString("hex");
 }

@@ -26,7 +26,7 @@ export interface RetryQueueItem {
 }
 
 /**
- * Error summaries of runs that were failed only to release their lock: by a data import (migration/convex/runs.ts),
+ * Error summaries of runs that were failed only to release their lock: by a data import (scripts/data/convex/runs.ts),
  * by the app's script, or by the app's lock timeout. They are not write failures.
  */
 const RELEASE_SUMMARIES = ["closed by data import", MANUAL_UNLOCK_RUN_ERROR_SUMMARY, "timeout"];

@@ -39,7 +39,7 @@ export interface VersionSkew {
   readonly target: string;
 }
 
-/** Command lines that differ between the lab, an operator's environment and a page. */
+/** Command lines that differ between a sandbox, an operator's environment and a page. */
 interface SkewCommandLines {
   readonly deploy: string;
   readonly job: (id: string) => string;

@@ -1,24 +1,36 @@
 /** The lint rule `gvfx/filtered-output`: a direct write lets another system's control characters reach the terminal. */
-import { relative, sep } from "node:path";
-import { fileURLToPath } from "node:url";
+import { projectPath } from "./project-path.mjs";
 
-const SCRIPTS = fileURLToPath(new URL("..", import.meta.url));
 const STREAM = /^std(out|err)$/;
 const HARMLESS_PROPERTY = /^(isTTY|columns)$/;
 
-/** The files and folders of scripts/ that may write directly, by the reason why that is safe. */
+/** The files and folders that may write directly, by the reason why that is safe. */
 const EXEMPT = {
-  "they apply the filter": ["command/output.ts", "command/notices.ts", "command/progress.ts", "command/terminal.ts"],
-  "it writes only the live line, which drill/progress.ts filters": ["drill/command.ts"],
-  "they write nothing, or only a fixed prompt": ["command/interrupt.ts", "keys/kit/command.ts"],
-  "they attach the operator's own session, which must stay byte-exact": ["systems/docker.ts", "systems/ssh.ts"],
-  "the CLI reads and filters its output": ["systems/terraform/supervisor.cjs"],
-  "its output is a bundle, which bundle.cjs reads": ["bundle-paths.cjs"],
-  "they run when the CLI cannot load, and print only about the operator's own files": [
-    "bundle.cjs",
-    "trading/emergency/fallbacks.mjs",
+  "they apply the filter": [
+    "scripts/command/output.ts",
+    "scripts/command/notices.ts",
+    "scripts/command/progress.ts",
+    "scripts/command/terminal.ts",
   ],
-  "they are development tools": ["build/", "lab/images.mjs", "migration/data-move/bench.ts"],
+  "it writes only the live line, which lab/drills/progress.ts filters": ["lab/drills/command.ts"],
+  "they write nothing, or only a fixed prompt": ["scripts/command/interrupt.ts", "scripts/keys/kit/command.ts"],
+  "they attach the operator's own session, which must stay byte-exact": [
+    "scripts/systems/docker.ts",
+    "scripts/systems/ssh.ts",
+  ],
+  "the CLI reads and filters its output": ["scripts/systems/terraform/supervisor.cjs"],
+  "its output is a bundle, which bundle.cjs reads": ["scripts/bundle-paths.cjs"],
+  "they run when the CLI cannot load, and print only about the operator's own files": [
+    "scripts/bundle.cjs",
+    "scripts/trading/emergency/fallbacks.mjs",
+  ],
+  "they are development tools": [
+    "scripts/build/",
+    "lab/bench/",
+    "lab/commands/images.mjs",
+    "lab/conformance/main.ts",
+    "lab/screenshot/",
+  ],
 };
 
 /** @typedef {{ name?: string, value?: unknown, object?: Node, property?: Node, parent?: Node }} Node */
@@ -29,7 +41,7 @@ const EXEMPT = {
  * @returns {object} the AST visitor
  */
 export function checkDirectOutput(context) {
-  const file = relative(SCRIPTS, context.filename).replaceAll(sep, "/");
+  const file = projectPath(context.filename);
   if (Object.values(EXEMPT).some((paths) => paths.some((path) => file.startsWith(path)))) return {};
   /** @param {Node} node */
   const report = (node) =>

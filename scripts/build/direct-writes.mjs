@@ -1,8 +1,6 @@
 /** The lint rule `gvfx/whole-files`: a direct write leaves half a file when the disk is full or the process dies. */
-import { relative, sep } from "node:path";
-import { fileURLToPath } from "node:url";
+import { projectPath } from "./project-path.mjs";
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const FS_MODULE = /^(node:)?fs(\/promises)?$/;
 const WRITE_FUNCTION = /^((writeFile|appendFile|copyFile|cp)(Sync)?|writev?Sync|createWriteStream)$/;
 
@@ -61,7 +59,7 @@ const EXEMPT = {
  * @returns {object} the AST visitor
  */
 export function checkDirectWrites(context) {
-  const file = relative(ROOT, context.filename).replaceAll(sep, "/");
+  const file = projectPath(context.filename);
   if (Object.values(EXEMPT).some((paths) => paths.some((path) => file.startsWith(path)))) return {};
   /** @param {Name | undefined} node */
   const check = (node) => {

@@ -1,15 +1,13 @@
 /**
- * Lint rules that restrict imports between the folders of scripts/ (docs/architecture.md). They resolve import paths,
+ * Lint rules that restrict imports between the project's folders (docs/architecture.md). They resolve import paths,
  * which `no-restricted-imports` cannot.
  */
-import { dirname, relative, resolve, sep } from "node:path";
-import { fileURLToPath } from "node:url";
+import { dirname, resolve } from "node:path";
 import { checkDirectOutput } from "./direct-output.mjs";
 import { checkDirectWrites } from "./direct-writes.mjs";
 import { checkMessageMatching } from "./message-matching.mjs";
+import { projectPath } from "./project-path.mjs";
 import { checkShellValues } from "./shell-values.mjs";
-
-const SCRIPTS = fileURLToPath(new URL("..", import.meta.url));
 
 /** The top-level folders and files of scripts/, in dependency order. Each may import only those listed before it. */
 const LAYERS = [
@@ -25,30 +23,28 @@ const LAYERS = [
   "health",
   "release",
   "program",
-  "lab",
   "drill",
   "build",
-  "migration",
+  "add-ons",
   "registry",
   "gvfx",
   "synth",
 ];
 
-/** Matches lab-only code outside lab/commands, which production code may not import. `LAYERS` covers lab/commands. */
-const LAB_CODE = /^(lab|constructs\/lab|stacks\/lab|scripts\/systems\/lab)(\/|\.ts$|$)/;
-const OUTSIDE_CORE = /^(__tests__|scripts\/(lab|drill|build|migration))\//;
-/** The only production modules that may import lab code, because they choose between a lab and real machines. */
-const LAB_SWITCHES = ["stacks/platform.ts", "constructs/cluster/machines.ts", "scripts/systems/connect.ts"];
+/** The optional folders. Each may import the platform, and those listed before it. */
+const ADD_ONS = ["migration", "lab"];
+/** Matches the platform's lists of add-ons, which may load the modules in an optional folder's add-on/. */
+const ADD_ON_LIST = /^(environments|stacks|scripts|scripts\/systems)\/add-ons\.ts$/;
 
 const API_PATH = /^(https?:\/\/[^/]*)?\/(v[12]|api)\//;
 
 /** @typedef {{ filename: string, report(problem: { node: object, message: string }): void }} RuleContext */
 
 /**
- * @param {string} path
+ * @param {string} path relative to the project's root
  * @returns {string} the path's layer: its folder or file directly below scripts/, or "" outside scripts/
  */
-const findLayer = (path) => relative(SCRIPTS, path).split(sep)[0].split(".")[0];
+const findLayer = (path) => /^scripts\/([^/.]+)/.exec(path)?.[1] ?? "";
 
 /**
  * Checks an import between two entries of `LAYERS`.
@@ -60,25 +56,22 @@ function findViolation(from, to) {
   if (!from || !to || from === to) return undefined;
   const unknown = [from, to].find((layer) => !LAYERS.includes(layer));
   if (unknown) return `scripts/${unknown} is in no layer. Fix: add it to LAYERS in scripts/build/lint-rules.mjs`;
-  const allowed = to === "migration" ? ["registry", "gvfx"].includes(from) : LAYERS.indexOf(to) < LAYERS.indexOf(from);
-  return allowed
+  return LAYERS.indexOf(to) < LAYERS.indexOf(from)
     ? undefined
     : `${from} may not import ${to}: imports go one way (see LAYERS in scripts/build/lint-rules.mjs). ` +
         `Fix: move the shared code to an earlier layer, or pass it in from scripts/registry.ts`;
 }
 
 /**
- * Checks that production code does not import lab-only code.
- * @param {string} importer absolute path
- * @param {string} imported absolute path
+ * Checks that an import does not lead to a folder with a shorter life.
+ * @param {string} importer relative to the project's root
+ * @param {string} imported likewise
  * @returns {string | undefined} the lint message, if the import is forbidden
  */
-function findLabImport(importer, imported) {
-  const [from, to] = [importer, imported].map((path) => relative(resolve(SCRIPTS, ".."), path).replaceAll(sep, "/"));
-  const mayImport = LAB_CODE.test(from) || OUTSIDE_CORE.test(from) || LAB_SWITCHES.includes(from);
-  return LAB_CODE.test(to) && !mayImport
-    ? `production code may not import lab code. Fix: move the shared code out of the lab's folders, or go through ${LAB_SWITCHES.join(" or ")}`
-    : undefined;
+function findAddOnImport(importer, imported) {
+  const [from, to] = [importer, imported].map((path) => ADD_ONS.indexOf(path.split("/")[0]));
+  if (to <= from || (ADD_ON_LIST.test(importer) && imported.startsWith(`${ADD_ONS[to]}/add-on/`))) return undefined;
+  return `this file must work after ${ADD_ONS[to]}/ is deleted. Fix: move the shared code out of that folder, or add an extension point`;
 }
 
 /**
@@ -90,9 +83,8 @@ function checkImports(context) {
   /** @param {{ source?: { value?: unknown } | null }} node */
   const check = ({ source }) => {
     if (typeof source?.value !== "string" || !source.value.startsWith(".")) return;
-    const imported = resolve(dirname(context.filename), source.value);
-    const message =
-      findViolation(findLayer(context.filename), findLayer(imported)) ?? findLabImport(context.filename, imported);
+    const [importer, imported] = [context.filename, resolve(dirname(context.filename), source.value)].map(projectPath);
+    const message = findViolation(findLayer(importer), findLayer(imported)) ?? findAddOnImport(importer, imported);
     if (message) context.report({ node: source, message });
   };
   return {
@@ -101,17 +93,19 @@ function checkImports(context) {
     TSImportType: check,
     ExportAllDeclaration: check,
     ExportNamedDeclaration: check,
+    /** @param {{ callee: { name?: string }, arguments: { value?: unknown }[] }} node */
+    CallExpression: ({ callee, arguments: [source] }) => callee.name === "require" && check({ source }),
   };
 }
 
 /**
- * Lint rule that reports HTTP API paths, such as "/v1/...", outside the typed clients in scripts/systems.
+ * Lint rule that reports HTTP API paths, such as "/v1/...", outside the typed clients in a systems/ folder.
  * @param {RuleContext} context
  * @returns {object} the AST visitor
  */
 function checkApiPaths(context) {
-  // build/ is exempt: it contains runbook text, and benchmarks that call the servers they start.
-  if (["", "systems", "build"].includes(findLayer(context.filename))) return {};
+  // The docs contain runbook text, and the benchmarks call the servers that they start.
+  if (/^(\w+\/systems|scripts\/build|lab\/(bench|docs))\//.test(projectPath(context.filename))) return {};
   /** @param {object} node @param {unknown} text */
   const check = (node, text) => {
     if (typeof text === "string" && API_PATH.test(text))

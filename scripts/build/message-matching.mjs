@@ -1,20 +1,20 @@
 /** The lint rule `gvfx/message-matching`: code that branches on a message's text breaks when the message is reworded. */
-import { relative, sep } from "node:path";
-import { fileURLToPath } from "node:url";
+import { projectPath } from "./project-path.mjs";
 
-const SCRIPTS = fileURLToPath(new URL("..", import.meta.url));
 const TEXT_PROPERTY = /^(message|summary|what|why|detail|error|problem|failure)$/;
 const STRING_METHOD = /^(includes|startsWith|endsWith|match|search)$/;
 const REGEXP_METHOD = /^(test|exec)$/;
 
 /** The clients of programs and libraries that report some failures only as text. */
 const CLIENTS = [
-  "systems/",
-  "data/convex/export-watch.ts",
-  "data/snapshot/archive-errors.ts",
-  "deploy/images/push.ts",
-  "keys/kit/age.ts",
-  "trading/first-error-line.ts",
+  "scripts/systems/",
+  "migration/systems/",
+  "lab/systems/",
+  "migration/convex/export-watch.ts",
+  "migration/snapshot/archive-errors.ts",
+  "scripts/deploy/images/push.ts",
+  "scripts/keys/kit/age.ts",
+  "scripts/trading/first-error-line.ts",
 ];
 
 /** @typedef {{ name?: string, object?: Node, property?: Node, callee?: Node, arguments?: Node[] }} Node */
@@ -29,7 +29,7 @@ const isMessage = (node) =>
  * @returns {object} the AST visitor
  */
 export function checkMessageMatching(context) {
-  const file = relative(SCRIPTS, context.filename).replaceAll(sep, "/");
+  const file = projectPath(context.filename);
   if (CLIENTS.some((path) => file.startsWith(path))) return {};
   return {
     /** @param {Node} node */

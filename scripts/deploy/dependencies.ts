@@ -1,5 +1,4 @@
 /** Checks that a stack's prerequisite stacks are deployed and up to date. */
-import { isOwnStack } from "../../contracts/stacks";
 import type { Environment } from "../../environments/schema";
 import { describeFailedPlan } from "./diff/failed-plan";
 import { readPlan, type PlannedChange } from "./diff/plan";
@@ -8,6 +7,7 @@ import { gvfxInvocation } from "../command/invocation";
 import { planFilePath, withTemporaryPlanFolder } from "../systems/terraform/plan-files";
 import { isOnlyCertificateRenewal } from "../systems/terraform/certificate-renewal";
 import type { StackId, Terraform } from "../systems/terraform/terraform";
+import { isOwnStack } from "../../environments/sandbox";
 
 interface DependencyCheckResult {
   /** Reasons why the stack cannot be deployed now, one sentence each. */

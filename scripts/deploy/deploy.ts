@@ -1,4 +1,4 @@
-/** Deploys one stack by applying exactly one saved plan. Used by `gvfx deploy`, the lab and the pipeline. */
+/** Deploys one stack by applying exactly one saved plan. Used by `gvfx deploy`, the sandbox and the pipeline. */
 import type { Environment } from "../../environments/schema";
 import { readPlan, type PlannedChange } from "./diff/plan";
 import { planFilePath, withTemporaryPlanFolder } from "../systems/terraform/plan-files";
@@ -26,7 +26,7 @@ interface DeployOptions {
   readonly confirm?: (plan: unknown) => Promise<boolean>;
   /**
    * Runs the apply while holding the Consul lock that blocks conflicting gvfx commands.
-   * @default no lock, because `lab up` creates Consul itself and applies stacks in parallel
+   * @default no lock, because a sandbox creates Consul itself and applies stacks in parallel
    */
   readonly underClaim?: LockedApplyRunner;
   /** Receives progress messages. Terraform's full output goes to a log file. */

@@ -12,6 +12,7 @@ import { orderStacks, type SynthesizedStack } from "../systems/terraform/manifes
 import { chooseNomadToken, grantsVariable } from "../systems/terraform/nomad-role";
 import type { Terraform } from "../systems/terraform/terraform";
 import { readPlan } from "./diff/plan";
+import { isDisposableEnvironment } from "../../environments/sandbox";
 
 const resourceSchema = z.object({ type: z.string(), mode: z.string(), values: z.record(z.string(), z.unknown()) });
 const stateSchema = z.object({
@@ -55,6 +56,9 @@ export async function requireRevokedVariablesDeleted(
 
 function canUseManagementToken(env: Environment): boolean {
   const management = readLocalStackOutput(env, "foundation", "management-token");
-  // A lab ignores the shell's token.
-  return management !== undefined && (!!env.lab || [undefined, "", management].includes(process.env.NOMAD_TOKEN));
+  // A sandbox ignores the shell's token.
+  return (
+    management !== undefined &&
+    (isDisposableEnvironment(env) || [undefined, "", management].includes(process.env.NOMAD_TOKEN))
+  );
 }

@@ -14,7 +14,6 @@ import { listDestructiveChanges, formatDiffText, type StackPlanOutcome } from ".
 import { requireExistingState } from "../../constructs/state/former-states";
 import { gvfxInvocation } from "../command/invocation";
 import { settleAll } from "../command/settle";
-import { isDisposableEnvironment } from "../systems/connect";
 import { RunFailed } from "../systems/run";
 import { secretStoreName } from "../systems/secret-store";
 import { terraformBinary } from "../systems/terraform/binary";
@@ -29,6 +28,7 @@ import { isFirstDeploy, stepsAfterFirstDeploy } from "./next-steps";
 import { findPostgresImageChange, type ImageChange } from "./postgres-image";
 import { assertPlanMatchesStack } from "./reviewed-plan";
 import { requireRevokedVariablesDeleted } from "./revoked-variables";
+import { isDisposableEnvironment, isSandboxStack } from "../../environments/sandbox";
 
 export interface DeployStacksOptions {
   readonly terraform: Terraform;
@@ -141,7 +141,7 @@ async function planAndApply(
   const formatOutcome = (outcome: StackPlanOutcome): string =>
     formatDiffText({ environment: env.name, stacks: [outcome], guardrails: { held: made.held } });
   // The earlier stacks are planned at the same time as this one. Their refusal comes first: it may be why its plan fails.
-  const before = made.stacks[stack].dependencies.filter((id) => id !== "lab" && !ids.includes(id));
+  const before = made.stacks[stack].dependencies.filter((id) => !isSandboxStack(id) && !ids.includes(id));
   const dependencies = requireStackDependencies(env, stack, alone ? [] : before, { terraform, write });
   const confirm = async (plan: unknown): Promise<boolean> => {
     await dependencies;

@@ -6,6 +6,7 @@ import type { CommandIo } from "../command/io";
 import { declareModes, refuseFlags } from "../command/modes";
 import type { EndpointListingOptions } from "../systems/connection";
 import { formatEndpoints } from "../systems/connect";
+import { isDisposableEnvironment } from "../../environments/sandbox";
 
 export function createPrintUrlsCommand(environment: () => Environment, io: CommandIo = {}): Command {
   const run = createCommandActionFactory(environment, io);
@@ -14,15 +15,15 @@ export function createPrintUrlsCommand(environment: () => Environment, io: Comma
     "[--tokens]": "reads",
   })
     .description("print the URLs of the frontend, the APIs and the cluster UIs, and where to find each token")
-    .option("--tokens", "also print the tokens (lab only)", false)
+    .option("--tokens", "also print the tokens (not for real machines)", false)
     .option(
       "--env",
-      "print shell exports for cdktf, nomad, consul and vault instead; in a lab they include the tokens",
+      "print shell exports for cdktf, nomad, consul and vault instead; for real machines, without the tokens",
       false,
     )
     .action(
       run(({ env, variables, write, writeData }, options: EndpointListingOptions, command: Command) => {
-        if (!env.lab) refuseFlags(command, ["--tokens"], "an environment that is not a lab");
+        if (!isDisposableEnvironment(env)) refuseFlags(command, ["--tokens"], "an environment of real machines");
         (options.env ? writeData : write)(formatEndpoints(env, options, variables));
       }),
     );

@@ -1,4 +1,4 @@
-/** Runs the steps of every procedure: cutover, data move, restore, rotation and lab. */
+/** Runs the steps of every procedure, such as a restore, a rotation or the cutover. */
 import { CommandInterrupted } from "../command/errors";
 import { withInterruptSignal } from "../command/interrupt";
 import { settleAll } from "../command/settle";

@@ -1,4 +1,4 @@
-/** Access to an environment's systems. connect.ts selects the operator's or the lab's implementation. */
+/** Access to an environment's systems. connect.ts selects the operator's or a sandbox's implementation. */
 import type { TailnetMachineIdentity } from "../../constructs/tailnet/parties";
 import type { Environment } from "../../environments/schema";
 
@@ -29,7 +29,7 @@ export interface ConsulEndpoint {
   /** The Consul ACL token with which an operator runs the cutover. */
   readonly token: string;
   readonly transport: TransportOptions;
-  /** The environment variable that holds the CA file's path, for messages; undefined in a lab. */
+  /** The environment variable that holds the CA file's path, for messages; undefined in a sandbox. */
   readonly caVariable?: string;
 }
 
@@ -50,8 +50,14 @@ export interface NetworkProbeHost extends TailnetMachineIdentity {
   readonly run: (script: string, signal: AbortSignal) => Promise<readonly string[]>;
 }
 
+/** Turns a machine off without a shutdown, and on again. */
+export interface PowerSwitch {
+  cut(node: string): Promise<void>;
+  restore(node: string): Promise<void>;
+}
+
 export interface Connection {
-  /** The environment's configuration. For a running lab, it includes the machines' SSH host keys. */
+  /** The environment's configuration. For a running sandbox, it includes the machines' SSH host keys. */
   readonly env: Environment;
   /** The process environment. A secret that is set here overrides the secret store. */
   readonly variables: ProcessEnvVariables;
@@ -89,14 +95,14 @@ export interface Connection {
    */
   machine(name: string): SshTarget;
   /**
-   * Returns the URLs of a service's interchangeable instances; in a lab, those of their published ports.
+   * Returns the URLs of a service's interchangeable instances, as this machine reaches them.
    * @param what the service's name, for the error message
    * @throws Error when none can be reached
    */
   urls(what: string, services: readonly ServiceAddress[]): string[];
   /**
    * Translates a cluster address, `host:port`, to one reachable from this machine.
-   * @throws Error when a lab does not publish the port
+   * @throws Error when this machine has no way to that port
    */
   translateAddress(address: string): string;
   /**
@@ -106,6 +112,8 @@ export interface Connection {
   probeHosts(): readonly NetworkProbeHost[];
   /** Fetches JSON over HTTP directly from a Nomad allocation's port, bypassing the gateway. */
   readAllocation(allocation: AllocationAddress, path: string, signal?: AbortSignal): Promise<unknown>;
+  /** Absent for real machines, whose power only the operator can cut. */
+  readonly power?: PowerSwitch;
 }
 
 /** Returns the endpoint with further transport options, which override its own. */
@@ -173,6 +181,14 @@ export interface EndpointListingOptions {
   readonly tokens: boolean;
   /** Whether to print shell exports instead of URLs. */
   readonly env: boolean;
+}
+
+/** A way to reach an environment. connect.ts documents each function. */
+export interface EnvironmentAccess {
+  connect(env: Environment, variables: ProcessEnvVariables, readFile: (path: string) => string): Connection;
+  createCommandHints(env: Environment): SuggestedCommandLines;
+  buildTerraformEnv(env: Environment, stack: string): ProcessEnvVariables;
+  formatEndpoints(env: Environment, options: EndpointListingOptions, variables: ProcessEnvVariables): string;
 }
 
 /** A worker allocation registered in Consul's catalog. */

@@ -234,7 +234,7 @@ export class DockerClient {
     if (error.code === "ENOENT")
       return new DockerError(
         "no-program",
-        `the program ${this.command[0]} is not on PATH, and the lab runs in Docker; install Docker Desktop, or Docker Engine and its CLI`,
+        `the program ${this.command[0]} is not on PATH, and this command needs it; install Docker Desktop, or Docker Engine and its CLI`,
       );
     return new DockerError("failed", `${this.command[0]} could not be started: ${error.message}`);
   }
@@ -266,5 +266,5 @@ function explainDaemonFailure(
     "not-running":
       "Start Docker Desktop, or on Linux: sudo systemctl start docker. If it is running, check which daemon this shell uses: docker context ls, and the variable DOCKER_HOST",
   }[reason];
-  return `the Docker daemon is not responding, and every lab machine is a Docker container. ${fix}.\n${detail}`;
+  return `the Docker daemon is not responding, and this command needs it. ${fix}.\n${detail}`;
 }

@@ -8,12 +8,13 @@ import { environmentFilePath } from "../../environments/load";
 import type { Environment } from "../../environments/schema";
 import { blockExampleHosts, refuseExampleHost } from "./example-hosts";
 import { fullSubcommandName } from "../command/invocation";
+import { SANDBOX } from "../../environments/sandbox";
 
 /**
  * Commands that may run with the example's placeholder addresses. Most never connect to the cluster; `doctor` lists the
- * placeholders instead of connecting, and `lab` requires a lab environment.
+ * placeholders instead of connecting. A sandbox's command is exempt too, because it refuses real machines.
  */
-const EXEMPT_COMMAND_PATTERN = /^(preview|render|docs|review|images|hcp|doctor|lab)\b/;
+const EXEMPT_COMMAND_PATTERN = /^(preview|render|docs|review|images|hcp|doctor)\b/;
 /** Commands that connect through Docker, which bypasses the HTTP and SSH clients' check for placeholder addresses. */
 const IMAGE_PUSH_COMMANDS = ["images push", "images mirror"];
 
@@ -36,5 +37,6 @@ export function refuseExampleEnvironment(command: Command, env: Environment): En
   const [name, file] = [fullSubcommandName(command), environmentFilePath(env.name)];
   blockExampleHosts(env, file);
   if (IMAGE_PUSH_COMMANDS.includes(name)) refuseExampleHost(env.images.registry.host);
-  return EXEMPT_COMMAND_PATTERN.test(name) ? env : requireNoClusterPlaceholders(env, file);
+  const isExempt = EXEMPT_COMMAND_PATTERN.test(name) || name.split(" ")[0] === SANDBOX?.name;
+  return isExempt ? env : requireNoClusterPlaceholders(env, file);
 }

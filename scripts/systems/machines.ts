@@ -3,6 +3,7 @@ import type { Environment } from "../../environments/schema";
 import { omitCredentialVariables } from "./credentials";
 import type { ProcessEnvVariables } from "../command/io";
 import { promptForTailscaleSshApproval, type SshTarget } from "./ssh";
+import { suggestSandboxStart } from "../../environments/sandbox";
 
 /** The machine name of the legacy host. */
 export const LEGACY_MACHINE_NAME = "legacy";
@@ -25,7 +26,7 @@ export function findMachineSshTarget(
   const { user, host = machine.tailnetAddress, port, hostKey } = machine.ssh;
   if (!hostKey)
     throw new Error(
-      `${name} has no host key, so its identity cannot be verified: the lab that creates it is not up; start it with: npm run lab`,
+      `${name} has no host key, so its identity cannot be verified. Fix: set ssh.hostKey in the environment file${suggestSandboxStart()}`,
     );
   return { name, user, host, port, hostKey, ...(identityFile === undefined ? {} : { identityFile }) };
 }

@@ -72,7 +72,7 @@ const REDIRECT_STATUSES: readonly number[] = [301, 302, 303, 307, 308];
 
 export const registryCurlHint = (host: string): string => `curl -i https://${host}/v2/`;
 
-/** Whether an unauthenticated, plain-HTTP registry such as the lab's is up. */
+/** Whether an unauthenticated, plain-HTTP registry is up. */
 export function isRegistryUp(host: string, transport: TransportOptions): Promise<boolean> {
   return respondsWithOk(`http://${host}/v2/`, transport);
 }

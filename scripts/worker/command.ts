@@ -138,4 +138,4 @@ function handoverExitCode({ outcome }: HandoverResult): number {
 
 const CREDENTIALS_HELP = `
 Reads CONSUL_HTTP_TOKEN (the cutover operator's), CONSUL_CACERT (PEM file), and CONSUL_HTTP_ADDR to override the
-environment's Consul address. The lab (GVFX_ENV=lab) needs none: its credentials come from its Terraform state.`;
+environment's Consul address.`;

@@ -12,13 +12,14 @@ import type { LeaseCommandHints } from "./assess";
 import { LeaseConsulClient } from "./consul";
 import { LEGACY_STOPPED_FLAG } from "./legacy-stop-guard";
 import type { LeaseStateApi, WorkerState } from "./sources";
+import { isDisposableEnvironment } from "../../environments/sandbox";
 
 export interface WorkerLeaseClients {
   readonly sources: LeaseStateApi;
   /** Consul's address, for messages. */
   readonly address: string;
   /**
-   * Environment variable that supplies Consul's CA certificate, for messages. Absent in the lab, which has its own CA.
+   * Environment variable that supplies Consul's CA certificate, for messages. Absent in a sandbox, which has its own CA.
    */
   readonly caVariable?: string;
   readonly caGiven: boolean;
@@ -53,7 +54,7 @@ function parseWorkerState(body: unknown): WorkerState {
 
 /**
  * Creates the clients that read and change an environment's lease.
- * @throws MissingCredential, or Error if the lab is not running
+ * @throws MissingCredential
  */
 export function createWorkerLeaseClients(connection: Connection): WorkerLeaseClients {
   const { addresses, token, transport, caVariable } = connection.consul();
@@ -80,9 +81,11 @@ export function buildLeaseCommandHints(env: Environment): LeaseCommandHints {
   const { pidFiles, commands } = env.legacy;
   const checkout = quoteIfNeeded(pathOperand(env.legacy.checkout));
   const readPid = `cat ${checkout}/${quoteIfNeeded(pidFiles.worker)}`;
-  // Start legacy's worker in an interactive login shell, because only that shell has Bun on its PATH. A lab runs the
+  // Start legacy's worker in an interactive login shell, because only that shell has Bun on its PATH. A sandbox runs the
   // command directly.
-  const startWorker = env.lab ? commands.startWorker : `$SHELL -lic ${quoteShellWord(commands.startWorker)}`;
+  const startWorker = isDisposableEnvironment(env)
+    ? commands.startWorker
+    : `$SHELL -lic ${quoteShellWord(commands.startWorker)}`;
   return {
     status: `${gvfx} lease status`,
     why: help.job("gvfx-worker"),

@@ -4,7 +4,18 @@ import { dirname, join, relative } from "node:path";
 
 const root = join(__dirname, "..", "..", "..");
 const read = (file: string): string => readFileSync(join(root, file), "utf8");
-const FOLDERS = ["bindings", "constructs", "contracts", "docs", "environments", "images", "lab", "runtime", "scripts"];
+const FOLDERS = [
+  "bindings",
+  "constructs",
+  "contracts",
+  "docs",
+  "environments",
+  "images",
+  "lab",
+  "migration",
+  "runtime",
+  "scripts",
+];
 const files = [
   "README.md",
   "CHANGELOG.md",

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { docsCommand } from "../../../lab/docs/command";
+import { docsCommand, generateDocsPages } from "../../../lab/docs/command";
 import {
   listStackTerraformAddresses,
   FOUNDATION_STACK_DOCS_TABLE_ROWS,
@@ -11,14 +11,14 @@ import { parsed } from "../../command/support/parsed";
 import { expectTranscript } from "../../command/support/transcript";
 import { synthesizeStacks } from "../../stacks/support/synthesized";
 import { environment } from "../../jobs/support/example-environment";
-import { createProgram, renderDocs } from "../../../scripts/registry";
+import { createProgram } from "../../../scripts/registry";
 
 const root = join(__dirname, "..", "..", "..");
 const read = (file: string) => readFileSync(join(root, file), "utf8");
 const { foundation } = synthesizeStacks(environment);
 
 test("generated pages are up to date, and a stale one is reported", async () => {
-  const pages = await renderDocs(createProgram(() => environment));
+  const pages = await generateDocsPages(createProgram(() => environment));
   for (const { file, text } of pages) expect(read(file)).toBe(text);
   const errorLines: string[] = [];
   const logError = (text: string): void => void errorLines.push(text);

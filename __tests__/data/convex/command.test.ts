@@ -17,6 +17,7 @@ import { ConvexFake, INSTANCE, KEY, SECRET } from "./support/convex-fake";
 import { StorageDouble } from "./support/storage-double";
 import { environment as production } from "../../jobs/support/example-environment";
 import { useConsulDouble } from "../../procedure/support/consul-variables";
+import { convexMaintenanceCommands } from "../../../scripts/data/convex/command";
 
 const withConsul = useConsulDouble();
 
@@ -48,16 +49,17 @@ async function data(
     read: async () => ({ key, stored: stored.length > 0, issued: undefined }),
     store: async (kept: string) => void stored.push(kept),
   });
-  for (const command of convexCommands(() => production, {
+  const io = {
     variables: withConsul(),
     access,
     keys,
     storage: () => nodes,
     progress: silentProgress,
-    write: (text) => void written.push(text),
-    logError: (text) => void errorLines.push(text),
-  }))
-    group.addCommand(command);
+    write: (text: string) => void written.push(text),
+    logError: (text: string) => void errorLines.push(text),
+  };
+  for (const create of [convexCommands, convexMaintenanceCommands])
+    for (const command of create(() => production, io)) group.addCommand(command);
   await parsed(new Command().addCommand(group), ["data", ...args], (text) => void errorLines.push(text));
   return { written: written.join("\n"), errorOutput: errorLines.join("\n"), stored, status: process.exitCode };
 }

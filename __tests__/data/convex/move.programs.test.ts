@@ -11,7 +11,6 @@ import { createConvexCli } from "../../../scripts/systems/convex/cli";
 import { exportSnapshot } from "../../../migration/convex/export";
 import { importSnapshotWithCli, importSnapshot } from "../../../migration/systems/convex-import";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
-import { closeRunningIngestionRuns } from "../../../migration/convex/runs";
 import { writeDataset } from "../../../lab/dataset/write";
 import { diffSnapshots } from "../../../migration/snapshot/diff";
 import { openSnapshot } from "../../../migration/snapshot/open";
@@ -19,6 +18,7 @@ import { validateSnapshot } from "../../../migration/snapshot/validate";
 import { silentProgress } from "../../../scripts/command/progress";
 import { environment } from "../../jobs/support/example-environment";
 import { DoubleProcess, HAS_BUN } from "./support/double-process";
+import { closeRunningIngestionRuns } from "../../../scripts/data/convex/runs";
 
 jest.setTimeout(180_000);
 const withBun = HAS_BUN ? describe : describe.skip;

@@ -1,5 +1,5 @@
-import { closeRunningIngestionRuns, isIngestionRunClosedByImport } from "../../../migration/convex/runs";
 import { ConvexFake } from "./support/convex-fake";
+import { closeRunningIngestionRuns, isIngestionRunClosedByImport } from "../../../scripts/data/convex/runs";
 
 let fake: ConvexFake;
 beforeEach(async () => (fake = await new ConvexFake().start()));

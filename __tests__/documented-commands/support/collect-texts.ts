@@ -11,6 +11,7 @@ const PLACES = [
   "bindings/README.md",
   "images",
   "lab",
+  "migration",
   "scripts",
   "stacks",
   "constructs",

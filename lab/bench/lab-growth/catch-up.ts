@@ -4,10 +4,10 @@ import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
 import { errorMessage } from "../../../scripts/command/format";
 import { pollUntil } from "../../../scripts/command/poll";
-import { requireLab } from "../../../scripts/systems/connect";
 import type { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { request } from "../../../scripts/systems/http";
 import { findPublishedPortAddress, listLabMachines } from "../../systems/machines";
+import { requireLab } from "../../environments/require-lab";
 
 /** The app's page size for candles. An ingestion run that writes fewer rows in total was not a backfill. */
 const CANDLES_PER_PAGE = 500;

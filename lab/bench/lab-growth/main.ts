@@ -5,13 +5,14 @@ import { Duration } from "../../../contracts/units";
 import { loadEnvironment } from "../../../environments/load";
 import { errorMessage } from "../../../scripts/command/format";
 import { parseDuration } from "../../../scripts/command/options";
-import { connect, requireLab } from "../../../scripts/systems/connect";
+import { connect } from "../../../scripts/systems/connect";
 import { createConvexAccess } from "../../../scripts/systems/convex/access";
 import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { limitLabExchangeCandleHistory, waitForCandleBackfill } from "./catch-up";
 import { sampleDiskAndMemoryUsage } from "./sampler";
 import { appendSample, readSamples } from "./samples";
 import { formatDiskAndMemoryGrowth, summarizeDiskAndMemoryGrowth } from "./summary";
+import { requireLab } from "../../environments/require-lab";
 
 interface GrowthOptions {
   readonly for: Duration;

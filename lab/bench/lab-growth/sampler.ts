@@ -6,12 +6,12 @@ import { CONVEX_BUCKETS, JOBS } from "../../../contracts/services";
 import { hostVolume, volumeFolder } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
 import { runningTasks, type RunningTask } from "../../../scripts/health/logs-and-exec/tasks";
-import { requireLab } from "../../../scripts/systems/connect";
 import type { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { DockerClient } from "../../../scripts/systems/docker";
 import { createLabClients } from "../../systems/clients";
 import { readLabEndpointsAndCredentials } from "../../systems/credentials";
 import type { DiskAndMemoryUsageSample } from "./samples";
+import { requireLab } from "../../environments/require-lab";
 
 /** The job of each measured task. */
 const JOB_BY_TASK = { convex: JOBS.convex, postgres: JOBS.postgres, api: JOBS.api, worker: JOBS.worker } as const;

@@ -3,7 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { Argument, Option, type Command } from "commander";
 import { containerAddress } from "../../constructs/names";
 import { Duration } from "../../../contracts/units";
-import type { Environment, Lab } from "../../../environments/schema";
+import type { Environment } from "../../../environments/schema";
 import { readLabEndpointsAndCredentials } from "../../systems/credentials";
 import { DockerClient } from "../../../scripts/systems/docker";
 import { listLabMachines } from "../../systems/machines";
@@ -22,7 +22,8 @@ import type { CommandIo } from "../../../scripts/command/io";
 import { parseDuration } from "../../../scripts/command/options";
 import { EXIT_CODE } from "../../../scripts/command/exit-codes";
 import { declareModes, refuseFlags } from "../../../scripts/command/modes";
-import { requireLab } from "../../../scripts/systems/connect";
+import { requireLab } from "../../environments/require-lab";
+import type { Lab } from "../../environments/schema";
 
 interface BreakCommandDependencies extends CommandIo {
   /** Creates the fault injector. @default uses the local Docker daemon */

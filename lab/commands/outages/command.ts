@@ -1,7 +1,7 @@
 /** `gvfx lab outages`: takes down Consul, OpenBao and the Nomad quorum in turn, and checks that tasks keep running. */
 import { Option, type Command } from "commander";
 import { Duration } from "../../../contracts/units";
-import type { Environment, Lab } from "../../../environments/schema";
+import type { Environment } from "../../../environments/schema";
 import {
   OUTAGE_TARGETS,
   formatOutageTable,
@@ -17,7 +17,8 @@ import type { CommandIo } from "../../../scripts/command/io";
 import { parsePositiveNumber, createChoiceListParser } from "../../../scripts/command/options";
 import { EXIT_CODE } from "../../../scripts/command/exit-codes";
 import { declareModes } from "../../../scripts/command/modes";
-import { requireLab } from "../../../scripts/systems/connect";
+import { requireLab } from "../../environments/require-lab";
+import type { Lab } from "../../environments/schema";
 
 interface OutagesCommandDependencies extends CommandIo {
   /** Creates the operations with which an outage test injects faults and checks health. @default uses the local lab */

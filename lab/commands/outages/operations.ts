@@ -1,6 +1,6 @@
 /** Implements the operations of an outage test against the local lab. */
 import { setTimeout as pause } from "node:timers/promises";
-import type { Environment, Lab } from "../../../environments/schema";
+import type { Environment } from "../../../environments/schema";
 import { connect } from "../../../scripts/systems/connect";
 import { readLabEndpointsAndCredentials } from "../../systems/credentials";
 import { createLabFaultInjector } from "../break/command";
@@ -13,6 +13,7 @@ import { collectLabStatus } from "../status/collect";
 import { runningTasks } from "../../../scripts/health/logs-and-exec/tasks";
 import type { OutageTarget, OutageTestOperations, TaskContainer } from "./outage";
 import { findLastTemplateRetryTime } from "./template-retries";
+import type { Lab } from "../../environments/schema";
 
 /** Request rate to each node's gateway: enough to detect a one-second gap, while adding negligible load. */
 const REQUESTS_PER_SECOND = 5;

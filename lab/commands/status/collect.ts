@@ -1,7 +1,6 @@
 /** Collects the lab's status: machine states from Docker, and health from the platform that runs on them. */
 import { HEALTH_CHECK_LABEL } from "../../constructs/names";
-import type { Environment, Lab } from "../../../environments/schema";
-import { connect } from "../../../scripts/systems/connect";
+import type { Environment } from "../../../environments/schema";
 import { createPlatformStatusClients } from "../../../scripts/health/status/sources";
 import { observePlatform } from "../../../scripts/health/status/observation";
 import type { ObservedPlatform } from "../../../scripts/health/status/report";
@@ -10,6 +9,9 @@ import { readStackOutputs } from "../../../scripts/systems/terraform/state-outpu
 import { ActiveFaults } from "../break/active-faults";
 import { listLabMachines, type LabMachineDefinition } from "../../systems/machines";
 import { deriveLabStatus, type LabStatus, type MachineStatus } from "./report";
+import type { Lab } from "../../environments/schema";
+import { connectToLab } from "../../systems/connection";
+import { readText } from "../../../contracts/text-file";
 
 interface LabStatusCollectorDependencies {
   /** Docker client. @default the local Docker daemon */
@@ -32,7 +34,7 @@ export async function collectLabStatus(
   const [states, platform] = await Promise.all([
     engine.inspect(machines.map(({ container }) => container)),
     isUp
-      ? observePlatform(createPlatformStatusClients(connect(env, {}, undefined, engine)))
+      ? observePlatform(createPlatformStatusClients(connectToLab(env, lab, {}, readText, engine)))
       : stoppedLabObservation(env),
   ]);
   const derive = (containers: readonly ContainerState[]): LabStatus =>

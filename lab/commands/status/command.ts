@@ -1,6 +1,6 @@
 /** `gvfx lab status`: reports the lab's health, with a suggested fix for each problem. */
 import type { Command } from "commander";
-import type { Environment, Lab } from "../../../environments/schema";
+import type { Environment } from "../../../environments/schema";
 import { createCommandActionFactory } from "../../../scripts/systems/command-context";
 import type { CommandIo } from "../../../scripts/command/io";
 import { UserError } from "../../../scripts/command/errors";
@@ -11,10 +11,12 @@ import {
   readProceduresInProgress,
   type ObservedProceduresInProgress,
 } from "../../../scripts/health/status/claims";
-import { connect, createCommandHints, requireLab } from "../../../scripts/systems/connect";
+import { connect, createCommandHints } from "../../../scripts/systems/connect";
 import { collectLabStatus } from "./collect";
 import { isLabHealthy, type LabStatus } from "./report";
 import { formatLabStatus } from "./format-status";
+import { requireLab } from "../../environments/require-lab";
+import type { Lab } from "../../environments/schema";
 
 export interface StatusDependencies extends CommandIo {
   /** Collects the status. @default queries Docker, Consul, OpenBao and Nomad */

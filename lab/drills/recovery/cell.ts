@@ -4,9 +4,9 @@
  */
 import { Duration } from "../../../contracts/units";
 import type { LoadTestResult } from "../../commands/load/tally";
-import { createProgressReporter } from "../progress";
 import { measureAlertDelivery, type AlertDeliveryMeasurements, type ReceivedAlerts } from "./paging";
 import type { FaultRecoveryScenario } from "./matrix";
+import { createProgressReporter } from "../../../scripts/drill/acceptance/progress";
 
 export interface LabHealth {
   /** Human-readable descriptions of what is unhealthy. */

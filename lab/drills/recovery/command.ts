@@ -9,7 +9,6 @@ import { Duration } from "../../../contracts/units";
 import type { CommandActionFactory } from "../../../scripts/systems/command-context";
 import { parseList, createChoiceListParser, parsePositiveInteger } from "../../../scripts/command/options";
 import { EXIT_CODE } from "../../../scripts/command/exit-codes";
-import { requireLab } from "../../../scripts/systems/connect";
 import { formatJson } from "../../../scripts/command/json";
 import { CommandInterrupted } from "../../../scripts/command/errors";
 import { declareModes } from "../../../scripts/command/modes";
@@ -31,6 +30,7 @@ import {
   findFaultSkipReason,
   type FaultRecoveryScenario,
 } from "./matrix";
+import { requireLab } from "../../environments/require-lab";
 
 interface RecoveryFlags {
   readonly quick: boolean;

@@ -1,5 +1,5 @@
 /** Implements the recovery drill's lab operations on the local lab. */
-import { getBackupNode, type Environment, type Lab } from "../../../environments/schema";
+import { getBackupNode, type Environment } from "../../../environments/schema";
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { createLabFaultInjector } from "../../commands/break/command";
@@ -20,6 +20,7 @@ import { GUARANTEED_RECOVERY_TIME, type RecoveryDrillLabOperations } from "./cel
 import { receivedAlertsSchema } from "./paging";
 import { measureApiDowntime } from "./api-downtime";
 import type { RecoveryDrillFault } from "./matrix";
+import type { Lab } from "../../environments/schema";
 
 /** Request rate per gateway: enough to detect a one-second gap. */
 const REQUESTS_PER_SECOND = 5;

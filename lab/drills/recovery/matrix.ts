@@ -1,10 +1,11 @@
 /** The recovery drill's matrix: the faults, and the operations during which they are injected. */
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
-import type { Environment, Lab } from "../../../environments/schema";
+import type { Environment } from "../../../environments/schema";
 import { SeededRandom } from "../../dataset/random";
 import type { FaultAction } from "../../commands/break/fault-injector";
 import { CONSUL_SERVERS_TARGET, NOMAD_SERVERS_TARGET } from "../../commands/break/targets";
+import type { Lab } from "../../environments/schema";
 
 export interface RecoveryDrillFault {
   readonly id: string;

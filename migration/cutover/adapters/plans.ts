@@ -1,5 +1,5 @@
 /** Runs `terraform plan` on each stack to find undeployed changes. */
-import { isOwnStack, STACK_IDS } from "../../../contracts/stacks";
+import { STACK_IDS } from "../../../contracts/stacks";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { RunFailed } from "../../../scripts/systems/run";
@@ -7,6 +7,7 @@ import { orderStacks, readManifest } from "../../../scripts/systems/terraform/ma
 import { synthesizeInChildProcess } from "../../../scripts/systems/terraform/synth-process";
 import type { Terraform } from "../../../scripts/systems/terraform/terraform";
 import type { CutoverClients } from "../clients";
+import { isOwnStack } from "../../../environments/sandbox";
 
 type StackPlanResults = Awaited<ReturnType<CutoverClients["plans"]>>;
 

@@ -8,13 +8,13 @@ import { openSnapshot } from "../../snapshot/open";
 import { compareSnapshotWithInstance, describeCountOnlyTableComparisons } from "../../convex/comparison";
 import { exportSnapshot } from "../../convex/export";
 import { importSnapshot } from "../../systems/convex-import";
-import { closeRunningIngestionRuns, INGESTION_RUNS_TABLE } from "../../convex/runs";
-import type { ConvexClients } from "../../convex/sides";
 import { estimateDataSize } from "../../convex/size";
 import { planSqliteExport } from "../../convex/sqlite-export";
 import { createChangeLogCheckpoint, findTablesWrittenSince } from "../../convex/write-marker";
 import type { ConvexAdminClient } from "../clients";
 import type { SnapshotValidator } from "./snapshot-validator";
+import { closeRunningIngestionRuns, INGESTION_RUNS_TABLE } from "../../../scripts/data/convex/runs";
+import type { ConvexClients } from "../../../scripts/data/convex/sides";
 
 /**
  * Poll interval for a running import. Importing a GiB takes minutes, and Convex updates the progress every few seconds.

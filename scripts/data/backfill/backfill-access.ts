@@ -38,7 +38,7 @@ export interface BackfillConnections {
 
 /**
  * Creates the API and market data clients for the legacy host or for Nomad.
- * @throws Error if the lab is down, or does not publish a required port
+ * @throws Error if this machine has no way to a required port
  */
 export function createBackfillConnections(
   connection: Connection,
@@ -70,7 +70,7 @@ export function createBackfillConnections(
 
 /**
  * Returns the URLs of the app's API. On Nomad, these are the gateways of both app nodes.
- * @throws Error if the lab does not publish the API's port
+ * @throws Error if this machine has no way to the API's port
  */
 export function resolveAppApiUrls(connection: Connection, side: CutoverSide): string[] {
   const { env } = connection;

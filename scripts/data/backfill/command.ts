@@ -228,7 +228,7 @@ const INTERRUPTED_MESSAGE =
 const CREDENTIALS_HELP = `
 Reads API_TOKEN (secret app/api-token) and, for tables that the app cannot list, the Convex admin key. They need
 NOMAD_TOKEN (the cutover operator's is enough) or, with Vault, VAULT_TOKEN and VAULT_CACERT.
-For legacy, set LEGACY_CONVEX_ADMIN_KEY. The lab needs no credentials.`;
+For legacy, set LEGACY_CONVEX_ADMIN_KEY.`;
 const BACKFILL_HELP = `${CREDENTIALS_HELP}
 
 Safe to interrupt: run it again to resume. If a response is lost, the call is tracked in the app's own records.

@@ -17,6 +17,7 @@ import { haltTradingAfterRestore, storeTradingHaltInConsul } from "./swap/halt";
 import { NomadRestoreJobClient, type RestoreJobClient } from "./swap/jobs";
 import type { ResticRepository } from "./node/repository";
 import type { BackupRepositoryLocation } from "./types";
+import { suggestSandboxStart } from "../../../environments/sandbox";
 
 /** Images that a restore runs. */
 const RESTORE_IMAGE_ROLES = ["restic", "postgres", "minio", "minioClient"] as const satisfies readonly ImageRole[];
@@ -97,7 +98,7 @@ function loadPinnedImages({ images, name }: Environment): ImageLock {
   const file = imageLockPath({ images });
   if (images.lockFile !== undefined && !existsSync(file))
     throw new Error(
-      `${file} is missing, so the Postgres, object store and restic images of "${name}" are unknown, and a restore needs them. Fix: restore the file from git; for a lab: npm run lab`,
+      `${file} is missing, so the Postgres, object store and restic images of "${name}" are unknown, and a restore needs them. Fix: restore the file from git${suggestSandboxStart()}`,
     );
   const lock = readImageLock(file);
   const unpinned = RESTORE_IMAGE_ROLES.filter((role) => lock[role].digest === null);

@@ -11,7 +11,6 @@ import {
   type LockRole,
 } from "../../../contracts/images";
 import { ProblemError } from "../../../contracts/problem";
-import { listServiceImages } from "../../../contracts/service-images";
 import { readEnvironmentImageLock } from "../../../environments/files";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";
@@ -19,6 +18,8 @@ import { imageLockPath, updateImageLock } from "../../systems/image-lock";
 import type { RegistryClient } from "../../systems/registry";
 import { requireImageForNodeArchitecture } from "../images/platform";
 import { parseImageLocation } from "../images/reference";
+import { findSandbox } from "../../../environments/sandbox";
+import { listServiceImages } from "../../../environments/service-images";
 
 export type RegistryClientFactory = (host: string) => Pick<RegistryClient, "digest" | "platforms">;
 
@@ -93,7 +94,7 @@ export async function pinMissingImages(env: Environment, openRegistry: RegistryC
   );
   const failed = unpinned.map(({ role }) => role).filter((role) => failures.has(role));
   if (failed.length > 0) {
-    const gvfx = gvfxInvocation(env.name);
+    const [gvfx, sandbox] = [gvfxInvocation(env.name), findSandbox(env)];
     throw new ProblemError(
       "images-unpinned",
       { roles: failed },
@@ -104,7 +105,7 @@ export async function pinMissingImages(env: Environment, openRegistry: RegistryC
         `For another tag: ${gvfx} images resolve ROLE=TAG`,
         ...(failed.some((role) => role.startsWith("svc-"))
           ? [
-              `For a service: ${env.lab ? `${gvfx} lab up copies its image to the lab` : "correct the image of its block"}`,
+              `For a service: ${sandbox ? `${gvfx} ${sandbox.name} up copies its image to the ${sandbox.name}` : "correct the image of its block"}`,
             ]
           : []),
       ].join("\n"),

@@ -16,7 +16,6 @@ import { acquireLockFile } from "../../procedure/lock";
 import type { StepReporter } from "../../procedure/reporter";
 import { runProcedure } from "../../procedure/runner";
 import type { RunnableProcedureStep } from "../../procedure/step";
-import { isDisposableEnvironment } from "../../systems/connect";
 import type { Connection } from "../../systems/connection";
 import { imageLockPath } from "../../systems/image-lock";
 import { replaceFile } from "../../systems/replace-file";
@@ -31,6 +30,7 @@ import { firstDeployMarkerPath } from "./progress";
 import { untaintProtectedJobs } from "./protected-jobs";
 import { promptForMissingSecrets } from "./secrets";
 import { permitVolumeInitialization, type VolumeInitializationClients } from "./volumes";
+import { isDisposableEnvironment } from "../../../environments/sandbox";
 
 /**
  * Waits until the platform is confirmed healthy.

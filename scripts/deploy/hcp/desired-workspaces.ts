@@ -1,6 +1,5 @@
 /** The HCP Terraform workspaces, settings and variables that an environment needs. Has no side effects. */
 import { usesEnvironmentBackend } from "../../../constructs/state/state-location";
-import { isOwnStack } from "../../../contracts/stacks";
 import type { Environment } from "../../../environments/schema";
 import {
   listDirectDependencies,
@@ -9,6 +8,7 @@ import {
   type TerraformJson,
 } from "../../systems/terraform/manifest";
 import { chooseNomadToken } from "../../systems/terraform/nomad-role";
+import { isOwnStack } from "../../../environments/sandbox";
 
 export type HcpBackend = Extract<Environment["backend"], { kind: "hcp" }>;
 

@@ -1,8 +1,8 @@
 /** Finds the images that the arguments of `gvfx images resolve` and `mirror` name. */
 import { IMAGE_ROLES, UNPINNED_IMAGES, type LockRole } from "../../../contracts/images";
-import { listServiceImages } from "../../../contracts/service-images";
 import { readEnvironmentImageLock } from "../../../environments/files";
 import type { Environment } from "../../../environments/schema";
+import { listServiceImages } from "../../../environments/service-images";
 
 interface ImageTarget {
   readonly role: LockRole;

@@ -12,6 +12,7 @@ import { readFirstDeployProgress } from "../first-deploy/progress";
 import { terraformBinary } from "../../systems/terraform/binary";
 import { hcpTokenVariableName } from "../../systems/terraform/token";
 import { pluralize } from "../../command/format";
+import { isDisposableEnvironment, SANDBOX } from "../../../environments/sandbox";
 
 export interface PrerequisiteCheck {
   readonly name: string;
@@ -93,7 +94,7 @@ async function dockerCheck(run: RunProgram): Promise<PrerequisiteCheck> {
     return {
       name,
       present: false,
-      detail: `${failure}; only the lab (npm run lab) and image builds need it: install Docker or start the daemon`,
+      detail: `${failure}; only ${SANDBOX ? `the ${SANDBOX.name} (npm run ${SANDBOX.name}) and ` : ""}image builds need it: install Docker or start the daemon`,
     };
   return { name, present: true, detail: stdout.trim() };
 }
@@ -186,7 +187,7 @@ function nextStep(
       command: `${gvfx} doctor`,
       why: "checks everything that a deploy needs, and prints the fixes; changes nothing",
     };
-  if (!env.lab && lacksAppImages(readEnvironmentImageLock(env)))
+  if (!isDisposableEnvironment(env) && lacksAppImages(readEnvironmentImageLock(env)))
     return { command: formatImageBuildCommands(gvfx), why: "builds the app's commit, and pins its images" };
   return { command: `${gvfx} deploy`, why: "deploys the whole platform, and asks before each stack is applied" };
 }

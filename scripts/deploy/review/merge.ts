@@ -3,11 +3,11 @@
  * effects.
  */
 import { z } from "zod";
-import { isOwnStack } from "../../../contracts/stacks";
 import { diffSchema, type EnvironmentDiff, type StackPlanOutcome } from "../diff/report";
 import { parseJson } from "../../command/json";
 import { orderStacks } from "../../systems/terraform/manifest";
 import { offlineDiffSchema, type EnvironmentDiffWithoutPlan } from "./offline-report";
+import { isOwnStack } from "../../../environments/sandbox";
 
 /** A diff from a Terraform plan or, if `offline` is set, from comparing the synthesized stacks of two revisions. */
 export type ParsedDiff = EnvironmentDiff & Partial<Pick<EnvironmentDiffWithoutPlan, "offline">>;

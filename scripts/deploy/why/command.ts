@@ -24,7 +24,7 @@ export function explainFailedDeploymentCommand(environment: () => Environment, i
     .argument("[job...]", "jobs to check (default: all)")
     .addHelpText(
       "after",
-      "\nReads NOMAD_TOKEN, and NOMAD_CACERT (PEM file) if the environment has no CA file; the lab needs neither.\n" +
+      "\nReads NOMAD_TOKEN, and NOMAD_CACERT (PEM file) if the environment has no CA file.\n" +
         "A crashed task's output needs the operator's token and access to the secrets, which are removed from it.\n" +
         "Exit status: 0 when no task is failing or unplaced, no job's latest deployment failed and no system job is down, 1 otherwise.",
     )

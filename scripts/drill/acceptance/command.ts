@@ -7,13 +7,13 @@ import { withClaim, createContinueWithoutClaimOption } from "../../procedure/ope
 import type { NonReleasableProcedureClaim } from "../../procedure/lock-lifetime";
 import type { CommandContext } from "../../systems/command-context";
 import type { Connection } from "../../systems/connection";
-import { isDisposableEnvironment } from "../../systems/connect";
 import { createAcceptanceTestActionFactory, type AcceptanceDependencies } from "../../health/acceptance/action";
 import { connectDrillCluster } from "./live-cluster";
 import { runDataPlaneDrill } from "./data-plane";
 import { runFailoverDrill, type DrillOutcome } from "./failover";
 import { runInferenceDrill, type InferenceDrillCluster } from "./inference";
 import { declareModes } from "../../command/modes";
+import { isDisposableEnvironment } from "../../../environments/sandbox";
 
 /** Size of the test file that the data plane drill stores: like a small trained model, and quick to read back. */
 const ARTEFACT_BYTES = 256 * 1_024;
@@ -54,7 +54,7 @@ const DRILLS: readonly Drill[] = [
   {
     name: "inference",
     description:
-      "lose an app node during inference and training (outside a lab, you cut its power): inference must continue, and no lost call be retried",
+      "lose an app node during inference and training (on real machines, you cut its power): inference must continue, and no lost call be retried",
     run: (cluster, { env, say, logError, signal }, underClaim) =>
       runInferenceDrill(cluster, say, signal, {
         underClaim,
@@ -72,7 +72,7 @@ export function acceptanceDrillCommands(
   return DRILLS.map(({ name, description, run }) =>
     declareModes(new Command(name), "writes")
       .description(description)
-      .option("--confirm <environment>", "environment name; required outside a lab, because users are affected")
+      .option("--confirm <environment>", "environment name; required for real machines, because users are affected")
       .addOption(createContinueWithoutClaimOption())
       .option("--json", "print the result as JSON", false)
       .addHelpText("after", HELP)
@@ -81,8 +81,7 @@ export function acceptanceDrillCommands(
           `drill ${name}`,
           async (task, { confirm, yes }: { readonly confirm?: string; readonly yes: boolean }) => {
             const { env, connection, signal } = task;
-            const inLab = `GVFX_ENV=lab npm run gvfx -- drill ${name}`;
-            requireConfirmation(env, confirm, `disrupts parts of "${env.name}" while it serves users`, inLab);
+            requireConfirmation(env, confirm, `disrupts parts of "${env.name}" while it serves users`, `drill ${name}`);
             const opened = await cluster(connection, signal);
             return run(opened, task, (work) => withClaim({ ...task, yes }, "drill", work));
           },
@@ -93,6 +92,6 @@ export function acceptanceDrillCommands(
 
 const HELP = `
 Needs a healthy environment with traffic on Nomad, and reverts its changes, also when interrupted.
-Outside a lab it reads NOMAD_TOKEN (the management token), NOMAD_CACERT, and the credentials of \`gvfx smoke\`.
+For real machines it reads NOMAD_TOKEN (the management token), NOMAD_CACERT, and the credentials of \`gvfx smoke\`.
 Writes a report with a timeline to .gvfx/<environment>/acceptance.
 Exit status: 0 all passed, 1 any failed, 2 error or not confirmed, 130 interrupted.`;

@@ -1,8 +1,8 @@
 /** Waits until a cluster that a drill has disturbed reaches the expected state. */
 import { formatDuration, errorMessage } from "../../command/format";
 import { failedOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
-import { createProgressReporter } from "../../../lab/drills/progress";
 import type { DrillCluster } from "./cluster";
+import { createProgressReporter } from "./progress";
 
 const POLL_INTERVAL_MS = 1_000;
 

@@ -8,7 +8,6 @@ import type { HeldClaim } from "../../procedure/claims";
 import { errorMessage } from "../../command/format";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../command/outcome";
 import type { CheckResult, AcceptanceMeasurement } from "../../health/acceptance/result";
-import { createProgressReporter } from "../../../lab/drills/progress";
 import { waitUntilNoProblems } from "./convergence";
 import { preconditionFailureOutcome, type DrillOutcome } from "./failover";
 import {
@@ -20,6 +19,7 @@ import {
   type ProbeTarget,
 } from "./availability-probes";
 import type { DrillCluster } from "./cluster";
+import { createProgressReporter } from "./progress";
 
 const RESTARTED_JOBS = listDeployedJobNames({}, ({ writes }) => writes === "stores");
 /** Time allowed for a restart. Covers Postgres's WAL recovery, MinIO, and Convex, which waits for both. */

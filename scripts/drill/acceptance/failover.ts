@@ -137,7 +137,7 @@ function judgeAvailability(watched: readonly ProbeHistory[]): CheckOutcome {
     ? passedOutcome(`${requestCount} of ${requestCount} requests were answered`)
     : failedOutcome(
         `${failed.length} of ${requestCount} requests failed (the first: ${failed[0]}); the longest outage lasted ${Math.round(Math.max(...watched.map(measureLongestOutage)))} ms`,
-        "check the gateway, and how that service's allocations drain (docs/guides/lab.md)",
+        "check the gateway, and how that service's allocations drain",
       );
 }
 

@@ -19,7 +19,7 @@ export interface InferenceDrillCluster extends DrillCluster {
   train(gateway: string, steps: number, signal: AbortSignal): Promise<void>;
   /** Returns whether the node's gateway responds. */
   answers(node: string): Promise<boolean>;
-  /** Kills a lab's node without a graceful shutdown. */
+  /** Kills a sandbox's node without a graceful shutdown. */
   kill(node: string): Promise<void>;
   /** Starts a killed node again. */
   heal(node: string): Promise<void>;
@@ -56,8 +56,8 @@ const TRAINING_STAGGER_MS = 500;
 const BASELINE_MS = 3_000;
 /** Steps in one rollout of the app's PPO (reinforcement learning) algorithm: the shortest possible training run. */
 const ROLLOUT_STEPS = 2_048;
-/** Target duration of a training run. It must outlast killing the node, which takes longer by hand than in a lab. */
-const TRAINING_MS = { lab: 30_000, operator: 90_000 };
+/** Target duration of a training run. It must outlast killing the node, which takes longer by hand than in a sandbox. */
+const TRAINING_MS = { sandbox: 30_000, operator: 90_000 };
 /** Consecutive unanswered requests after which a node counts as lost. */
 const MISSES_UNTIL_LOST = 3;
 const LOSS_TIMEOUT_MS = 300_000;
@@ -171,7 +171,7 @@ async function prepareTraining(run: Run, before: readonly RunningAllocation[]): 
       warm.failure,
       `see why: gvfx why ${JOBS.rlService}`,
     );
-  return ROLLOUT_STEPS * Math.ceil(TRAINING_MS[run.instruct ? "operator" : "lab"] / Math.min(...durations));
+  return ROLLOUT_STEPS * Math.ceil(TRAINING_MS[run.instruct ? "operator" : "sandbox"] / Math.min(...durations));
 }
 
 /** Starts two training runs, takes the node down, evaluates how the runs ended, and brings the node back. */

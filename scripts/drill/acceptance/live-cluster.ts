@@ -9,12 +9,10 @@ import { request } from "../../systems/http";
 import { createConvexQueryClient } from "../../systems/convex/queries";
 import { resolveAppApiUrls, createBackfillConnections } from "../../data/backfill/backfill-access";
 import { convexAddress } from "../../systems/convex/access";
-import { createLabFaultInjector } from "../../../lab/commands/break/command";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../worker/lease-access";
 import { assessLease } from "../../worker/assess";
 import { readLease } from "../../worker/read-lease";
 import type { Connection } from "../../systems/connection";
-import { requireLab } from "../../systems/connect";
 import { ConsulCluster } from "../../systems/consul/cluster";
 import { NomadOperatorClient } from "../../systems/nomad/operator";
 import { frontendAddresses, rlServiceAddresses } from "../../health/acceptance/options";
@@ -40,7 +38,7 @@ const TRAINING_TIMEOUT = Duration.minutes(20);
 
 /**
  * Creates the clients and operations that the acceptance drills use.
- * @throws MissingCredential, or Error when a lab is not running
+ * @throws MissingCredential
  */
 export function connectDrillCluster(connection: Connection, signal: AbortSignal): InferenceDrillCluster {
   const { env } = connection;
@@ -115,12 +113,8 @@ export function connectDrillCluster(connection: Connection, signal: AbortSignal)
         ({ status }) => status === 200,
         () => false,
       ),
-    async kill(node) {
-      await createLabFaultInjector(env, requireLab(env)).break("kill", [node]);
-    },
-    async heal(node) {
-      await createLabFaultInjector(env, requireLab(env)).heal({ names: [node] });
-    },
+    kill: (node) => connection.power!.cut(node),
+    heal: (node) => connection.power!.restore(node),
     clock: { now: () => performance.now(), wall: () => Date.now(), wait: async (ms) => void (await pause(ms)) },
   };
 }

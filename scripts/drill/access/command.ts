@@ -3,10 +3,10 @@
  * the nodes' ports from outside the tailnet.
  */
 import { networkInterfaces } from "node:os";
-import type { Command } from "commander";
+import { Command } from "commander";
 import { tailnetMachines } from "../../../constructs/tailnet/parties";
 import { requireTailnetEnvironment, tailnetPolicy } from "../../../constructs/tailnet/policy";
-import type { CommandActionFactory } from "../../systems/command-context";
+import { createCommandActionFactory } from "../../systems/command-context";
 import { formatTable } from "../../command/format";
 import { EXIT_CODE } from "../../command/exit-codes";
 import type { Connection, NetworkProbeHost } from "../../systems/connection";
@@ -15,8 +15,10 @@ import { declareModes } from "../../command/modes";
 import { planConnectionAttempts, identifyLocalHost, type ConnectionAttempt } from "./attempts";
 import { findReachableTargets } from "./connections";
 import { attemptNeighbourConnections, formatNeighbourReport, listNodesOverSsh, type NodeShell } from "./neighbour";
+import type { CommandIo } from "../../command/io";
+import type { Environment } from "../../../environments/schema";
 
-export interface AccessDrillDependencies {
+interface AccessDrillDependencies extends CommandIo {
   /** Machines of the tailnet from which access is tested. @default the environment's own machines */
   readonly probeHosts?: (connection: Connection) => readonly NetworkProbeHost[];
   /** Nodes that get a LAN neighbour. @default the environment's nodes, over SSH */
@@ -35,23 +37,17 @@ interface ConnectionResult {
   readonly conclusive: boolean;
 }
 
-/** Registers `gvfx drill access`. */
-export function registerAccessDrill(
-  drill: Command,
-  run: CommandActionFactory,
-  {
-    probeHosts: listProbeHosts = (connection) => connection.probeHosts(),
-    nodeShells = listNodesOverSsh,
-  }: AccessDrillDependencies = {},
-): void {
-  declareModes(drill.command("access"), "writes")
+export function accessDrillCommand(environment: () => Environment, io: AccessDrillDependencies = {}): Command {
+  const { probeHosts: listProbeHosts = (connection) => connection.probeHosts(), nodeShells = listNodesOverSsh } = io;
+  const run = createCommandActionFactory(environment, io, { interrupt: {} });
+  return declareModes(new Command("access"), "writes")
     .description("test access from the tailnet and from each node's LAN, with real connections")
     .option("--json", "print the result as JSON")
     .addHelpText(
       "after",
       `
 Opens and closes connections; sends no data and interrupts nothing.
-In a lab it connects from every member, elsewhere from this machine and those that it can log in to.
+It connects from this machine and from those that it can log in to.
 On each node, a temporary network namespace acts as a LAN neighbour outside the tailnet. That needs root.
 TCP only: a denied UDP packet looks the same as an unanswered one.
 Exit status: 0 access matches the policy and the neighbour reaches nothing, 1 otherwise, or if inconclusive.`,

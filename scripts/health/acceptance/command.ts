@@ -147,6 +147,6 @@ function readBaseline(file: string): LatencyBaseline | undefined {
 const HELP = `
 Read-only. API_TOKEN defaults to the secret store's, read with NOMAD_TOKEN (the cutover operator's is enough) or, with
 Vault, VAULT_TOKEN. The worker check needs CONSUL_HTTP_TOKEN and CONSUL_CACERT, and SSH access to the legacy host
-until it is retired. The lab needs no credentials.
+until it is retired.
 Writes a report to .gvfx/<environment>/acceptance.
 Exit status: 0 all passed, 1 any failed, 2 error, 3 inconclusive, 130 interrupted.`;

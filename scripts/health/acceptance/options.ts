@@ -29,7 +29,7 @@ const NEW_ROW_WAIT = Duration.seconds(15);
 
 /**
  * Builds the options of the smoke checks for a side.
- * @throws Error when the lab is not running, or a credential is missing
+ * @throws Error when a credential is missing
  */
 export async function resolveSmokeOptions(
   connection: Connection,
@@ -116,7 +116,7 @@ async function resolveConvexSide(connection: Connection, side: CutoverSide): Pro
 
 /**
  * Builds the options of the section checks.
- * @throws Error when the lab is not running, or a credential is missing
+ * @throws Error when a credential is missing
  */
 export async function resolveGoldAndCryptoCheckOptions(
   connection: Connection,
@@ -135,7 +135,7 @@ export async function resolveGoldAndCryptoCheckOptions(
 
 /**
  * Returns a side's frontend URLs: for Nomad, one per app node's gateway.
- * @throws Error when a lab publishes none
+ * @throws Error when none can be reached
  */
 export function frontendAddresses(connection: Connection, side: CutoverSide): string[] {
   const { env } = connection;

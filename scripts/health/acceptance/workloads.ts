@@ -12,7 +12,7 @@ const RESPONSE_TIMEOUT = Duration.seconds(15);
 /**
  * Returns the performance workloads for the app on the legacy host or on Nomad. Like the app's own performance scripts,
  * they send all requests to one address.
- * @throws Error when the lab is not running, or a credential is missing
+ * @throws Error when a credential is missing
  */
 export async function perfWorkloads(connection: Connection, side: CutoverSide): Promise<LatencyTestWorkload[]> {
   const { env } = connection;

@@ -51,7 +51,7 @@ export function alertsCommand(environment: () => Environment, io: AlertsDependen
     .addHelpText(
       "after",
       `
-Needs NOMAD_TOKEN (the reader token is enough) to locate the guardian, and its node's key in the SSH agent. The lab needs neither.
+Needs NOMAD_TOKEN (the reader token is enough) to locate the guardian, and its node's key in the SSH agent.
 Exit status: 0 when everything sent was accepted, 1 when not, 2 when the test could not run.`,
     )
     .action(

@@ -48,7 +48,7 @@ interface LogFlags {
 }
 
 const CREDENTIALS_HELP =
-  "\nNeeds NOMAD_TOKEN (the reader token is enough) to locate a job, and the node's key in the SSH agent, as a deploy does. The lab needs neither.";
+  "\nNeeds NOMAD_TOKEN (the reader token is enough) to locate a job, and the node's key in the SSH agent, as a deploy does.";
 
 const LOGS_HELP = `
 With --since or --grep, all allocations that Nomad still has are searched, including replaced ones, and merged in time order.

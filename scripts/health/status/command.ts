@@ -74,7 +74,7 @@ export function statusCommand(environment: () => Environment, io: StatusDependen
     .addHelpText(
       "after",
       `
-Read-only. The lab needs no credentials.
+Read-only.
 Jobs, open pages, market data, backups, rehearsals and disk space need NOMAD_TOKEN (the reader token is enough).
 The worker lease and claims need CONSUL_HTTP_TOKEN (the cutover operator's).
 Feed ages need a token that reads secrets: the operator's NOMAD_TOKEN or, with Vault, VAULT_TOKEN.

@@ -6,7 +6,7 @@ import { join, relative, resolve } from "node:path";
 import { z } from "zod";
 import { listStackIds } from "../../../constructs/state/output-folder";
 import { ProblemError } from "../../../contracts/problem";
-import { isOwnStack, STACK_IDS } from "../../../contracts/stacks";
+import { STACK_IDS } from "../../../contracts/stacks";
 import { decodeTextBytes } from "../../../contracts/text-file";
 import { environmentFilePath } from "../../../environments/load";
 import { outputFolder } from "../../../environments/output";
@@ -17,6 +17,7 @@ import { imageLockPath } from "../../systems/image-lock";
 import { findLocalStateFile, listStacksWithStateFile } from "../../systems/terraform/local-states";
 import { findProjectApp } from "../../systems/terraform/project-app";
 import { listProjectFiles } from "../../systems/terraform/project-files";
+import { isOwnStack } from "../../../environments/sandbox";
 
 const stateSchema = z.object({
   lineage: z.string(),

@@ -91,7 +91,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
       "ca and gossip-key: write the next of the three steps to the rotation file, for a pull request to deploy",
       false,
     )
-    .option("--confirm <environment>", "environment name; required outside a lab, because agents are restarted")
+    .option("--confirm <environment>", "environment name; required for real machines, because agents are restarted")
     .addOption(createContinueWithoutClaimOption())
     .addHelpText("after", ROTATE_HELP)
     .action(
@@ -113,7 +113,7 @@ export function rotateCommand(environment: () => Environment, io: RotationDepend
             env,
             confirm,
             `permanently replaces the named credentials of "${env.name}", and its deploy may restart the Nomad agents one at a time`,
-            `GVFX_ENV=lab npm run gvfx -- rotate ${what.join(" ")}`,
+            `rotate ${what.join(" ")}`,
           );
         if (!writeOnly && !io.deployer) await approveNodeSshLogins(env, task.variables);
         const deployer = deployerFor(env);

@@ -19,7 +19,7 @@ const PERIODIC_RUN_TIMEOUT = Duration.minutes(30);
 const STOP_TIMEOUT = Duration.seconds(30);
 const POLL_INTERVAL = Duration.seconds(2);
 
-/** Creates a job restarter that uses the operator's tokens. @throws MissingCredential, or Error if the lab is down */
+/** Creates a job restarter that uses the operator's tokens. @throws MissingCredential */
 export function createJobRestarter(connection: Connection): JobRestarter {
   const nomad = new NomadOperatorClient(connection.nomad("operator"));
   const { addresses, token, transport } = connection.consul();

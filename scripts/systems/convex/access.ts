@@ -40,7 +40,7 @@ export interface ConvexAdminAccess {
 
 /**
  * Returns the address and admin key accessors for the legacy or the platform's Convex.
- * @throws Error when the lab is not up, or does not publish Convex's port
+ * @throws Error when this machine has no way to Convex's port
  */
 export function createConvexAccess(connection: Connection, side: CutoverSide): ConvexAdminAccess {
   const cached = memoize(
@@ -65,7 +65,7 @@ export function createConvexAccess(connection: Connection, side: CutoverSide): C
 
 /**
  * Returns the URL of the legacy or the platform's Convex, as reached from the operator's machine.
- * @throws Error when a lab does not publish its port
+ * @throws Error when this machine has no way to its port
  */
 export function convexAddress({ env, urls }: Connection, side: CutoverSide): string {
   const { dataPlane, legacy, nodes, ports } = env;

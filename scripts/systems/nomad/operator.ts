@@ -197,7 +197,7 @@ export class NomadOperatorClient {
     const node = nodesSchema
       .parse(await this.call("Nomad's nodes", "/v1/nodes?stale"))
       .find(({ Name }) => Name === name);
-    if (!node) throw new Error(`Nomad has no client node named ${name}; see: npm run gvfx -- lab status`);
+    if (!node) throw new Error(`Nomad has no client node named ${name}; see: npm run gvfx -- status`);
     return node.ID;
   }
 

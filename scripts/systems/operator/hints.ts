@@ -1,4 +1,4 @@
-/** The troubleshooting commands that messages suggest to the operator of a real (non-lab) environment. */
+/** The troubleshooting commands that messages suggest to the operator of real machines. */
 import { quoteIfNeeded, sh } from "../../../contracts/shell";
 import type { Environment } from "../../../environments/schema";
 import { gvfxInvocation } from "../../command/invocation";

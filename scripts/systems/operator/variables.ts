@@ -1,5 +1,4 @@
 /** Terraform's credentials for planning or deploying a stack. */
-import { isOwnStack } from "../../../contracts/stacks";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { readStackConfiguration } from "../terraform/manifest";
@@ -7,6 +6,7 @@ import { chooseNomadTokenForLocalState } from "../terraform/nomad-role";
 import { buildHcpTokenVariables } from "../terraform/token";
 import { requireUsableConsulAddress, resolveNomadAddresses, resolveVaultAddress } from "./addresses";
 import { readLocalStackOutput } from "./local-state";
+import { isOwnStack } from "../../../environments/sandbox";
 
 /** Environment variables to add to a child process; undefined unsets an inherited one. */
 type ChildProcessEnvOverrides = Readonly<Record<string, string | undefined>>;

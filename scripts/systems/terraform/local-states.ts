@@ -1,10 +1,10 @@
 /** Locates the stacks' local state files, without running Terraform or the project's app. */
 import { existsSync, readdirSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
-import { isOwnStack } from "../../../contracts/stacks";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { readStackConfiguration } from "./manifest";
+import { isOwnStack } from "../../../environments/sandbox";
 
 /** Returns the stacks that have a state file in a folder, whether or not main.ts still declares them. */
 export function listStacksWithStateFile(folder: string): string[] {

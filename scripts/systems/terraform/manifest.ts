@@ -1,7 +1,7 @@
 /** Reads the synthesized stacks, and the order in which to deploy them, from cdktf's output folder. */
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { isOwnStack, RESERVED_STACK_IDS } from "../../../contracts/stacks";
+import { isOwnStack, RESERVED_STACK_IDS } from "../../../environments/sandbox";
 
 /** A resource or data source block. `//` holds cdktf's metadata. */
 interface TerraformBlock {

@@ -1,11 +1,11 @@
 /** Chooses the least privileged Nomad token with which a stack can be planned and deployed. */
 import { formatNomadAclRoleName } from "../../../contracts/identity";
-import { isOwnStack } from "../../../contracts/stacks";
 import { outputFolder } from "../../../environments/output";
 import type { Environment } from "../../../environments/schema";
 import { findLocalStateFile } from "./local-states";
 import { readStackConfiguration, type TerraformJson } from "./manifest";
 import { readStateResources, type StateResource } from "./state-outputs";
+import { isOwnStack, isSandboxStack } from "../../../environments/sandbox";
 
 /** The output of the foundation stack that holds a Nomad token. */
 export type NomadTokenOutput = "deployer-token" | "management-token";
@@ -29,7 +29,7 @@ export function chooseNomadToken(
   stack: string,
   terraform: TerraformJson = {},
 ): NomadTokenOutput | undefined {
-  if (stack === "lab" || stack === "foundation" || !usesPlatformNomad(env, stack, terraform)) return undefined;
+  if (isSandboxStack(stack) || stack === "foundation" || !usesPlatformNomad(env, stack, terraform)) return undefined;
   const types = Object.keys({ ...terraform.resource, ...terraform.data });
   return stack === "cutover" || types.some(exceedsDeployer) ? "management-token" : "deployer-token";
 }

@@ -11,7 +11,7 @@ const LITERAL = /(?<=["'`])[^"'`\s\0]{1,200}(?=["'`])/g;
 const FOREIGN = /(^|\/)(\.\.|node_modules|\.git|\.gvfx|\.terraform|cdktf\.out[^/]*|[^/]*\.tfstate[^/]*)(\/|$)/;
 /** Matches the platform's own sources in a clone. */
 const PLATFORM =
-  /^(index\.ts|synth\.ts|__tests__|bindings|constructs|contracts|deploy|dist|docs|environments|images|lab|runtime|scripts|stacks)(\/|$)/;
+  /^(index\.ts|synth\.ts|__tests__|bindings|constructs|contracts|deploy|dist|docs|environments|images|lab|migration|runtime|scripts|stacks)(\/|$)/;
 
 /**
  * Returns cdktf.json, main.ts, and the files and folders that they name, directly or through one another: imports, job

@@ -15,6 +15,7 @@ import { run, RunFailed } from "../run";
 import { readSynthesizedStacks, type SynthesizedStack } from "./manifest";
 import { buildAppVariables, findProjectApp, type ProjectApp } from "./project-app";
 import { describeTypeScriptConflict } from "./typescript-version";
+import { isDisposableEnvironment, RESERVED_STACK_IDS } from "../../../environments/sandbox";
 
 export interface SynthResult {
   readonly stacks: Readonly<Record<string, SynthesizedStack>>;
@@ -88,7 +89,8 @@ function readRequestedStacks(environment: Environment, label: string, outdir: st
   if (!existsSync(join(outdir, "manifest.json")))
     throw refuse("app-wrote-nothing", {}, "wrote no stacks to the folder in CDKTF_OUTDIR.");
   const stacks = readSynthesizedStacks(outdir);
-  const missing = [...(environment.lab ? ["lab"] : []), ...STACK_IDS].filter((id) => !Object.hasOwn(stacks, id));
+  const expected = isDisposableEnvironment(environment) ? RESERVED_STACK_IDS : STACK_IDS;
+  const missing = expected.filter((id) => !Object.hasOwn(stacks, id));
   if (missing.length > 0)
     throw refuse("app-omits-stacks", { missing }, `does not declare the platform's stacks ${missing.join(", ")}.`);
   const foreign = STACK_IDS.filter((id) => !usesEnvironmentBackend(environment, id, stacks[id].terraform));

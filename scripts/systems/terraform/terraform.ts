@@ -1,5 +1,5 @@
 /**
- * Runs Terraform on the synthesized stacks of a real environment or a lab. It only ever applies a saved plan, which the
+ * Runs Terraform on the synthesized stacks of an environment. It only ever applies a saved plan, which the
  * caller has seen or which was checked here (docs/decisions/0038-saved-plans-only.md).
  */
 import { createHash } from "node:crypto";
@@ -47,7 +47,7 @@ import { runSupervised, type Supervision } from "./supervised-run";
 import { synthesizeCached, type SynthResult } from "./synth-cache";
 import { buildTerraformCredentialEnv } from "../connect";
 
-/** The id of a stack in the manifest: one of the platform's, the lab's, or one that main.ts declares. */
+/** The id of a stack in the manifest: one of the platform's, a sandbox's, or one that main.ts declares. */
 export type StackId = string;
 
 /** Makes Terraform wait for the state lock, which an interrupted run holds until its providers have stopped. */

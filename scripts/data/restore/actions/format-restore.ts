@@ -123,7 +123,7 @@ export function formatReport(report: RestoreReport, files: readonly string[]): s
     ...(convex.length > 0
       ? [
           `  Convex          ${convex.length} tables with ${documents} documents (layout of ` +
-            `${report.layout === "double" ? "the lab's double" : "the backend"}); ${references} rows reference an object`,
+            `${report.layout === "double" ? "the test double" : "the backend"}); ${references} rows reference an object`,
         ]
       : []),
     // Do not truncate the list of Convex tables: operators compare these hashes, and a truncated list would show only

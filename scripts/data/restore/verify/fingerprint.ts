@@ -19,7 +19,7 @@ export interface DatabaseFingerprint {
   readonly databases: readonly string[];
   readonly tables: readonly TableFingerprint[];
   /**
-   * How Convex stores its documents in Postgres: as the real "backend" or as the lab's test "double" does. Undefined if
+   * How Convex stores its documents in Postgres: as the real "backend" or as the test "double" does. Undefined if
    * Convex's database does not exist.
    */
   readonly layout: "double" | "backend" | "unknown" | undefined;

@@ -8,9 +8,10 @@ import { terraformBinary } from "../../../systems/terraform/binary";
 import { formatBytes } from "../../../command/format";
 import type { DoctorCheck, DoctorCheckSelection } from "../check";
 import { failedOutcome, passedOutcome } from "../../../command/outcome";
+import { isDisposableEnvironment } from "../../../../environments/sandbox";
 
 export function localMachineChecks(env: Environment, { forDeploy }: DoctorCheckSelection = {}): DoctorCheck[] {
-  const deployChecks = [TERRAFORM_CHECK, ...(env.lab ? [] : [SSH_AGENT_CHECK])];
+  const deployChecks = [TERRAFORM_CHECK, ...(isDisposableEnvironment(env) ? [] : [SSH_AGENT_CHECK])];
   return [...(forDeploy ? deployChecks : []), ...diskSpaceChecks(env)];
 }
 

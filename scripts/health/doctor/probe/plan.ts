@@ -7,6 +7,7 @@ import { hasExistingConsul, type AppNode, type Environment } from "../../../../e
 import { postgresVolumeFolder } from "../../../systems/platform-postgres";
 import { canonicalRegistryName } from "../../../systems/registry";
 import type { SshTarget } from "../../../systems/ssh";
+import { suggestSandboxStart } from "../../../../environments/sandbox";
 
 /** An existing node that doctor can log in to over SSH. */
 export interface ProbedNode extends SshTarget {
@@ -95,7 +96,7 @@ export function listNodesToProbe(env: Environment): ProbedNode[] {
 function requirePinnedHostKey({ name, ssh }: AppNode): string {
   if (!ssh.hostKey)
     throw new Error(
-      `${name} has no host key, so its identity cannot be verified: the lab that creates it is not up; start it with: npm run lab`,
+      `${name} has no host key, so its identity cannot be verified. Fix: set ssh.hostKey in the environment file${suggestSandboxStart()}`,
     );
   return ssh.hostKey;
 }

@@ -12,7 +12,7 @@ import { waitUntil } from "../support/wait";
 
 const ROOT = join(__dirname, "../..");
 const RUNNERS = {
-  default: { setupFilesAfterEnv: [join(__dirname, "after-each.cjs")] },
+  default: { setupFilesAfterEnv: [join(__dirname, "../jest/after-each.cjs")] },
   light: {
     runner: [require.resolve("jest-light-runner"), { runtime: "child_process" }],
     setupFiles: [join(__dirname, "../support/in-node.mjs")],
@@ -26,7 +26,7 @@ function startJest(source: string, options: object = RUNNERS.default) {
   writeFileSync(join(folder, "a.test.ts"), source);
   writeFileSync(
     join(folder, "jest.config.js"),
-    `require(${JSON.stringify(join(__dirname, "isolation.cjs"))}).isolateRun(["127.0.0.1/32", "localhost"]);
+    `require(${JSON.stringify(join(__dirname, "../jest/isolation.cjs"))}).isolateRun(["127.0.0.1/32", "localhost"]);
     module.exports = ${JSON.stringify({ transform: {}, testTimeout: 100_000, ...options })};`,
   );
   const jest = join(ROOT, "node_modules/jest/bin/jest.js");

@@ -4,8 +4,8 @@
  * app's own ingestion_runs:complete, with a summary that names the import.
  */
 import type { Value } from "convex/values";
-import type { ConvexInstance } from "../../scripts/systems/convex/instance";
-import { listDifferingFields, type ConvexDocument } from "../../scripts/systems/convex/values";
+import type { ConvexInstance } from "../../systems/convex/instance";
+import { listDifferingFields, type ConvexDocument } from "../../systems/convex/values";
 
 export const INGESTION_RUNS_TABLE = "ingestion_runs";
 /** The error_summary written to each run that the import closes. */
@@ -77,4 +77,13 @@ export function isIngestionRunClosedByImport(before: ConvexDocument, now: Convex
           (before[field] ?? null) === (now[field] ?? null)),
     )
   );
+}
+
+export function formatClosedRuns({ closed, withoutId }: ClosedIngestionRuns): string {
+  const left =
+    withoutId.length > 0
+      ? `\n${withoutId.length} runs stay open, because they have no id that the app can close them by: ${withoutId.slice(0, 5).join(", ")}`
+      : "";
+  if (closed === 0 && left === "") return "No ingestion run had to be closed.";
+  return `Ingestion runs closed: ${closed}. They were still marked as running ("${RUN_CLOSED_BY_IMPORT_ERROR_SUMMARY}").${left}`;
 }

@@ -1,11 +1,11 @@
 /** Creates the Convex client and CLI for one side: the legacy host or Nomad. */
 import { join } from "node:path";
-import type { Environment } from "../../environments/schema";
-import type { Connection } from "../../scripts/systems/connection";
-import type { CutoverSide } from "../../scripts/systems/sides";
-import { createConvexAccess, type ConvexAdminAccess } from "../../scripts/systems/convex/access";
-import { createConvexCli, type ConvexCli } from "../../scripts/systems/convex/cli";
-import { ConvexInstance } from "../../scripts/systems/convex/instance";
+import type { Environment } from "../../../environments/schema";
+import type { Connection } from "../../systems/connection";
+import type { CutoverSide } from "../../systems/sides";
+import { createConvexAccess, type ConvexAdminAccess } from "../../systems/convex/access";
+import { createConvexCli, type ConvexCli } from "../../systems/convex/cli";
+import { ConvexInstance } from "../../systems/convex/instance";
 
 /**
  * Returns a path in the environment's local data folder, which holds the operator's snapshots, upload records and
@@ -33,7 +33,6 @@ export interface ConvexClients {
 
 /**
  * Creates the Convex client and CLI for a side, without checking that Convex responds.
- * @throws Error if the lab is down
  */
 export async function createConvexClients(
   connection: Connection,
