@@ -29,6 +29,7 @@ const LAYERS = [
   "registry",
   "gvfx",
   "synth",
+  "library",
 ];
 
 /** The optional folders. Each may import the platform, and those listed before it. */
