@@ -30,6 +30,7 @@ const FOREIGN_PHRASES = [
   "Apply complete",
   "Enter a value",
   "No changes",
+  "No cluster leader",
   "Ready to accept connections",
   "SHOW data",
   "Server Version",
@@ -106,6 +107,8 @@ test("every phrase that an end-to-end test expects occurs in the source or trans
   const product = [
     ...PRODUCT_FOLDERS.flatMap((folder) => listFiles(folder, /\.(ts|sh)$/)),
     ...listFiles(TRANSCRIPTS, /\.txt$/),
+    // The lab's operator reads from this page which command is expected to fail.
+    "docs/runbooks/total-loss.md",
   ].map(readWording);
   const matched = new Set(
     listFiles("__tests__/e2e", /\.ts$/).flatMap((file) => listMatchedPhrases(readFileSync(file, "utf8"))),

@@ -2,7 +2,6 @@
 import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import { getBackupNode } from "../../environments/schema";
-import { sshCommandForServer } from "../../lab/docs/runbooks/shell";
 import { request } from "../../scripts/systems/http";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { backup } from "./support/backups";
@@ -19,7 +18,7 @@ import {
   nomadJson,
   running,
 } from "./support/lab-fixture";
-import { Operator } from "./support/runbook";
+import { Operator, sshCommandForServer } from "./support/runbook";
 import { prepareMachines, replaceMachines } from "./support/runbook-replace";
 import { GVFX } from "./support/runbook-text";
 
@@ -39,6 +38,13 @@ async function writeVault(path: string, body: object = {}): Promise<string> {
   });
   if (status >= 300) throw new Error(`${path}: ${status} ${text}`);
   return text;
+}
+
+async function runOnEveryServer(operator: Operator, commands: readonly string[], accept: number[]): Promise<string> {
+  let output = "";
+  for (const { name } of [...environment.nodes, environment.witness])
+    output += await operator.runAll(commands, { on: name, accept });
+  return output;
 }
 
 async function moveWorkerOffDataNode(operator: Operator): Promise<void> {
@@ -89,7 +95,7 @@ describeUnless(dataTestsMissing(), "runbooks", () => {
     for (const name of stopped) await inMachine(name, "systemctl", "stop", "nomad");
     const operator = new Operator(LAB);
     const { find, restart, verify, startNomad, cutoverStatus } = await operator.open("quorum-loss");
-    expect((await operator.runAll(find.checkCommands, { accept: [0, 3] })).match(/^active$/gm)).toHaveLength(1);
+    expect((await runOnEveryServer(operator, find.checkCommands, [0, 3])).match(/^active$/gm)).toHaveLength(1);
     await eventually(60, async () =>
       expect(await operator.runAll(restart.checkCommands, { accept: [0, 1] })).toContain("No cluster leader"),
     );
@@ -156,7 +162,7 @@ describeUnless(dataTestsMissing(), "runbooks", () => {
     await gvfxLab("break", "kill", ...lost);
     const operator = new Operator(LAB);
     const { find, recover, verify, writePeers } = await operator.open("quorum-loss");
-    expect((await operator.runAll(find.checkCommands, { accept: [0, 255] })).match(/^active$/gm)).toHaveLength(1);
+    expect((await runOnEveryServer(operator, find.checkCommands, [0, 255])).match(/^active$/gm)).toHaveLength(1);
     await operator.follow(writePeers, { on: dataNode.name, values: { ADDRESS: dataNode.tailnetAddress } });
     expect(await operator.awaitChecks(recover.checkCommands, 90)).toContain(JOBS.postgres);
     await replaceMachines(operator, lost);

@@ -17,14 +17,8 @@ import { COMMANDS_PAGE_PATH, renderCommandsPage } from "./reference-commands";
 import { CONTRACTS_PAGE_PATH, renderContractsPage } from "./reference-contracts";
 import { README_PAGE_PATH, renderReadmePage } from "./readme";
 import { WORKER_PAGE_PATH, renderWorkerPage } from "./worker";
-import { renderIncidentRunbooks, type GeneratedDocsPage } from "./runbooks/pages";
-import type { Environment } from "../../environments/schema";
-
-/**
- * A function that generates additional docs pages. It is injected, because the import rules forbid scripts/build/ to
- * import the folders that define those pages.
- */
-export type DocsPageGenerator = (env: Environment) => GeneratedDocsPage[];
+import type { GeneratedDocsPage } from "./page";
+import { renderMigrationRunbooks } from "./migration/runbooks";
 
 const productionExample = () => parseEnvironment("production", production);
 
@@ -32,10 +26,7 @@ const productionExample = () => parseEnvironment("production", production);
  * Returns the path and text of each generated page. Names, addresses and values come from the production example, never
  * from the operator's environments.
  */
-export async function generateDocsPages(
-  program: Command,
-  sources: readonly DocsPageGenerator[],
-): Promise<GeneratedDocsPage[]> {
+export async function generateDocsPages(program: Command): Promise<GeneratedDocsPage[]> {
   // Imported lazily, so that other commands load neither cdktf nor the parser that reads the schema's source files.
   const { synthesize } = await import("../../synth");
   const { ENVIRONMENT_PAGE_PATH: ENVIRONMENT_PAGE, renderEnvironmentPage: environmentPage } =
@@ -61,7 +52,7 @@ export async function generateDocsPages(
       { file: ENVIRONMENT_PAGE, text: environmentPage(".") },
       { file: CONTRACTS_PAGE_PATH, text: renderContractsPage(env) },
       { file: COMMANDS_PAGE_PATH, text: renderCommandsPage(program) },
-      ...[...sources, renderIncidentRunbooks].flatMap((source) => source(env)),
+      ...renderMigrationRunbooks(env),
     ];
   } finally {
     rmSync(outdir, { recursive: true, force: true });

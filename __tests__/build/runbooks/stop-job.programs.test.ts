@@ -1,11 +1,11 @@
 /** The runbooks' command that stops a job, against a real Nomad and with the operator's token. */
 import { execFile } from "node:child_process";
-import { existsSync, mkdtempSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { nomadPolicyText, operatorRules } from "../../../constructs/access/nomad-rules";
-import { stopAndWaitCommand } from "../../../lab/docs/runbooks/shell";
+import { commandsIn } from "../../e2e/support/runbook-text";
 import { NomadAgent, waitFor } from "../../jobs/support/nomad-agent";
 import { missingProgram } from "../../keys/secrets/support/dev-servers";
 import { describeUnless } from "../../systems/terraform/support/terraform";
@@ -31,7 +31,11 @@ describeUnless(missingProgram("nomad"), "the runbooks' command that stops a job"
       Policies: ["operator"],
     });
     const env = { PATH: process.env.PATH, NOMAD_ADDR: agent.address, NOMAD_NAMESPACE: "gvfx", NOMAD_TOKEN: SecretID };
-    await promisify(execFile)("sh", ["-c", stopAndWaitCommand("gvfx-metrics")], { env });
+    const [command, sameCommand] = ["node-loss", "app-nodes-lost"].map((name) =>
+      commandsIn(readFileSync(`docs/runbooks/${name}.md`, "utf8")).find((text) => text.includes("job allocs")),
+    );
+    expect(sameCommand).toBe(command);
+    await promisify(execFile)("sh", ["-c", command!], { env });
     expect(existsSync(join(folder, "exited"))).toBe(true);
   });
 });

@@ -4,16 +4,17 @@
  */
 import { readFileSync } from "node:fs";
 import type { Environment } from "../../../environments/schema";
-import { appNodesLostRunbook } from "../../../lab/docs/runbooks/app-nodes-lost";
-import { laptopLostRunbook } from "../../../lab/docs/runbooks/laptop-lost";
-import { nodeLossRunbook } from "../../../lab/docs/runbooks/node-loss";
-import { quorumLossRunbook } from "../../../lab/docs/runbooks/quorum-loss";
-import { listParagraphs, listSteps, type Runbook, type RunbookStep } from "../../../lab/docs/runbooks/runbook";
-import { secretStoreLostRunbook } from "../../../lab/docs/runbooks/secret-store-lost";
-import { totalLossRunbook } from "../../../lab/docs/runbooks/total-loss";
-import { upgradeRunbook } from "../../../lab/docs/runbooks/upgrade";
-import { vaultSealedRunbook } from "../../../lab/docs/runbooks/vault-sealed";
-import { blockCommandsIn, codeBlocksIn, commandsIn, GVFX, pick, readSection, stepsIn } from "./runbook-text";
+import {
+  blockCommandsIn,
+  codeBlocksIn,
+  commandsIn,
+  GVFX,
+  pick,
+  readSection,
+  readSteps,
+  type RunbookStep,
+  stepsIn,
+} from "./runbook-text";
 
 function readWritten(env: Environment, name: string) {
   const section = (title: string) => readSection(env, `docs/runbooks/${name}.md`, title);
@@ -21,14 +22,13 @@ function readWritten(env: Environment, name: string) {
   return { section, check, action, steps: stepsIn(action), verification };
 }
 
-/** Renders a generated runbook for the lab. Its paragraphs hold the commands that log in. */
-function readGenerated(env: Environment, create: (env: Environment, gvfx: string) => Runbook) {
-  const runbook = create(env, GVFX);
-  return { steps: listSteps(runbook), login: listParagraphs(runbook).join("\n") };
+/** Reads a runbook whose steps have headings. `login` is the text of its Check section before the first step. */
+function readHeaded(env: Environment, name: string) {
+  return { steps: readSteps(env, `docs/runbooks/${name}.md`), login: readWritten(env, name).check };
 }
 
 /** Returns the command with which a step sets up the operator's shell. */
-const findShellSetup = ({ actions = [] }: RunbookStep) => pick(actions.flatMap(commandsIn), { shell: "eval " });
+const findShellSetup = ({ actions }: RunbookStep) => pick(actions.flatMap(commandsIn), { shell: "eval " });
 
 function readPostgresRunbook(env: Environment, name: string) {
   const { check, action, verification } = readWritten(env, name);
@@ -36,16 +36,16 @@ function readPostgresRunbook(env: Environment, name: string) {
 }
 
 const RECOVERY_ENDING = {
-  data: "restore the data",
-  app: "start the app",
+  data: "Restore the data",
+  app: "Start the app",
   resume: "resume trading",
-  verify: "check the platform",
+  verify: "Check the platform",
 };
 
 export const RUNBOOK_PARTS = {
   "app-nodes-lost"(env: Environment) {
-    const keywords = { voter: "only voter", replace: "replace both", ...RECOVERY_ENDING };
-    const steps = pick(readGenerated(env, appNodesLostRunbook).steps, keywords);
+    const keywords = { voter: "only voter", replace: "Replace both", ...RECOVERY_ENDING };
+    const steps = pick(readHeaded(env, "app-nodes-lost").steps, keywords);
     return {
       ...steps,
       ...findShellSetup(steps.voter),
@@ -97,15 +97,15 @@ export const RUNBOOK_PARTS = {
   },
   "enable-checksums": (env: Environment) => readPostgresRunbook(env, "enable-checksums"),
   "laptop-lost": (env: Environment) =>
-    pick(readGenerated(env, laptopLostRunbook).steps, { restore: "restore the kit", compare: "compare the states" }),
+    pick(readHeaded(env, "laptop-lost").steps, { restore: "Restore the kit", compare: "Compare the states" }),
   "node-loss"(env: Environment) {
-    const { steps, login } = readGenerated(env, nodeLossRunbook);
+    const { steps, login } = readHeaded(env, "node-loss");
     const named = pick(steps, {
-      find: "find the lost node",
-      worker: "check the worker",
-      app: "check the app",
+      find: "Find the lost node",
+      worker: "Check the worker",
+      app: "Check the app",
       replace: "is replaced",
-      verify: "check the platform",
+      verify: "Check the platform",
     });
     return {
       login,
@@ -154,12 +154,12 @@ export const RUNBOOK_PARTS = {
     return { login: check, check: commandsIn(check), ...named, verify: commandsIn(verification) };
   },
   "quorum-loss"(env: Environment) {
-    const { steps, login } = readGenerated(env, quorumLossRunbook);
+    const { steps, login } = readHeaded(env, "quorum-loss");
     const named = pick(steps, {
-      find: "find the servers",
-      restart: "restart the servers",
+      find: "Find the servers",
+      restart: "Restart the servers",
       recover: "only voter",
-      verify: "check the platform",
+      verify: "Check the platform",
     });
     return {
       login,
@@ -202,10 +202,10 @@ export const RUNBOOK_PARTS = {
     ...pick(blockCommandsIn(readWritten(env, "roll-back").action), { run: "cutover roll-back" }),
   }),
   "secret-store-lost"(env: Environment) {
-    const { steps, login } = readGenerated(env, secretStoreLostRunbook);
+    const { steps, login } = readHeaded(env, "secret-store-lost");
     return {
       ...pick(commandsIn(login), { loadKeys: "kit keys" }),
-      ...pick(steps, { find: "missing secrets", restore: "restore the secrets", verify: "check the platform" }),
+      ...pick(steps, { find: "missing secrets", restore: "Restore the secrets", verify: "Check the platform" }),
     };
   },
   "stop-trading"(env: Environment) {
@@ -220,7 +220,7 @@ export const RUNBOOK_PARTS = {
   },
   "total-loss"(env: Environment) {
     const keywords = { files: "the kit", cluster: "empty cluster", secrets: "the secrets", ...RECOVERY_ENDING };
-    const steps = pick(readGenerated(env, totalLossRunbook).steps, keywords);
+    const steps = pick(readHeaded(env, "total-loss").steps, keywords);
     return {
       ...steps,
       ...findShellSetup(steps.cluster),
@@ -228,20 +228,21 @@ export const RUNBOOK_PARTS = {
     };
   },
   "upgrade-nomad-consul"(env: Environment) {
-    const { steps, login } = readGenerated(env, upgradeRunbook);
+    const { steps } = readHeaded(env, "upgrade-nomad-consul");
+    const login = readWritten(env, "upgrade-nomad-consul").action;
     const named = pick(steps, {
       notes: "upgrade notes",
       snapshot: "snapshot",
       consul: "own Consul",
       nodes: "the nodes",
-      verify: "check the platform",
+      verify: "Check the platform",
     });
     return { login, ...named, ...pick(named.nodes.actions, { diff: "diff foundation", deploy: "deploy foundation" }) };
   },
   "upgrade-postgres": (env: Environment) => readPostgresRunbook(env, "upgrade-postgres"),
   "vault-sealed"(env: Environment) {
-    const { steps, login } = readGenerated(env, vaultSealedRunbook);
-    const named = pick(steps, { find: "sealed servers", unseal: "unseal each", verify: "check the platform" });
+    const { steps, login } = readHeaded(env, "vault-sealed");
+    const named = pick(steps, { find: "sealed servers", unseal: "Unseal each", verify: "Check the platform" });
     const fixes = pick(named.verify.otherwise, { replaceAllocation: "alloc stop", forceBackup: "periodic force" });
     return { login, ...named, ...fixes };
   },

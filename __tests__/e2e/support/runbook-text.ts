@@ -1,21 +1,50 @@
 /** Reads sections, steps and commands from the manual's pages. */
 import { readFileSync } from "node:fs";
 import { outputFolder } from "../../../environments/output";
-import type { Environment } from "../../../environments/schema";
+import { getBackupNode, type Environment } from "../../../environments/schema";
 
 export const GVFX = "npm run gvfx --";
 const COMMAND =
   /`((?:npm|eval|nomad|consul|vault|terraform|systemctl|journalctl|printf|touch|NOMAD_TOKEN=\S+) [^`]+)`/g;
 
-/** Returns a section without its subsections, with the environment's name and output folder in place of production's. */
-export function readSection(env: Environment, file: string, title: string): string {
-  const found = readFileSync(file, "utf8")
-    .split(/^#+ /m)
-    .find((text) => text.split(/\r?\n/)[0] === title);
-  if (!found) throw new Error(`${file} has no section "${title}"`);
-  return found
+/** A step that has its own heading, such as `### 1. Find the lost node`. */
+export interface RunbookStep {
+  readonly title: string;
+  /** The numbered instructions before the check. */
+  readonly actions: readonly string[];
+  readonly checkCommands: readonly string[];
+  /** The instructions for a failed check. */
+  readonly otherwise: readonly string[];
+}
+
+/** Splits a page at its headings, with the values that an operator would take from the environment file. */
+function readSections(env: Environment, file: string): string[] {
+  return readFileSync(file, "utf8")
     .replaceAll("--confirm production", `--confirm ${env.name}`)
-    .replaceAll(`${outputFolder("production")}/`, `${outputFolder(env.name)}/`);
+    .replaceAll(`${outputFolder("production")}/`, `${outputFolder(env.name)}/`)
+    .replaceAll("NOMAD_DIR", env.nomad.dataDir)
+    .replaceAll("VOLUMES_ROOT", getBackupNode(env).volumesRoot)
+    .replaceAll("VAULT_URL", env.vault?.operatorAddress ?? "VAULT_URL")
+    .split(/^#+ /m);
+}
+
+/** Returns a section without its subsections. */
+export function readSection(env: Environment, file: string, title: string): string {
+  const found = readSections(env, file).find((text) => text.split(/\r?\n/)[0] === title);
+  if (!found) throw new Error(`${file} has no section "${title}"`);
+  return found;
+}
+
+/** Returns the steps of a page whose headings are numbered. */
+export function readSteps(env: Environment, file: string): RunbookStep[] {
+  return readSections(env, file)
+    .filter((section) => /^\d+\. /.test(section))
+    .map((section) => {
+      const [heading, title] = /^\d+\. (.*)/.exec(section)!;
+      const [body, fixes = ""] = section.slice(heading.length).split(/^Otherwise:/m);
+      const otherwise = fixes.startsWith(" ") ? [fixes.trim().split("\n")[0]] : stepsIn(fixes);
+      return { title, actions: stepsIn(body), checkCommands: blockCommandsIn(body), otherwise };
+    });
 }
 
 /** Returns the commands that a text quotes inline. */
@@ -31,11 +60,11 @@ export const blockCommandsIn = (text: string): string[] => codeBlocksIn(text).jo
 export const stepsIn = (section: string): string[] => section.match(/^\d+\. .*/gm) ?? [];
 
 /**
- * Names the items that contain the given keywords; of a generated step, the title is searched.
+ * Names the items that contain the given keywords; of a step with a heading, the title is searched.
  * @throws Error unless each keyword is in exactly one item, and the keywords are in the items' order
  */
 export function pick<Item extends string | { readonly title: string }, Name extends string>(
-  items: readonly Item[] = [],
+  items: readonly Item[],
   keywords: Readonly<Record<Name, string>>,
 ): Record<Name, Item> {
   let previous = -1;

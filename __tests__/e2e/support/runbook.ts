@@ -11,14 +11,12 @@ import { stripVTControlCharacters } from "node:util";
 import { quoteShellWord } from "../../../contracts/shell";
 import { loadEnvironment } from "../../../environments/load";
 import type { Environment } from "../../../environments/schema";
-import type { RunbookStep } from "../../../lab/docs/runbooks/runbook";
-import { sshCommandForServer } from "../../../lab/docs/runbooks/shell";
 import { readLabEndpointsAndCredentials } from "../../../lab/systems/credentials";
 import { readStackOutputs } from "../../../scripts/systems/terraform/state-outputs";
 import { writeSshLoginFiles } from "../../../lab/systems/ssh-login";
 import { run } from "../../../scripts/systems/run";
 import { readRunbook, type RunbookName, type RunbookParts } from "./runbook-parts";
-import { codeBlocksIn, commandsIn } from "./runbook-text";
+import { codeBlocksIn, commandsIn, type RunbookStep } from "./runbook-text";
 
 const LOG = ".gvfx/lab/logs/runbooks.log";
 const KIT_PROMPTS = ["? Passphrase of the kit:", "? Passphrase of the new kit:", "? Repeat it:"];
@@ -90,7 +88,7 @@ export class Operator {
   }
 
   /** Runs every command of a step's actions, in order. */
-  async act({ actions = [] }: RunbookStep, options?: RunOptions): Promise<void> {
+  async act({ actions }: RunbookStep, options?: RunOptions): Promise<void> {
     for (const action of actions)
       for (const command of commandsIn(action))
         if (command.startsWith("eval")) await this.source(command);
@@ -162,6 +160,12 @@ export class Operator {
     appendFileSync(LOG, `$ ${command}\n${output}\n`, { mode: 0o600 });
     return { status, output };
   }
+}
+
+/** Returns the command that logs in to one of the lab's Nomad servers. */
+export function sshCommandForServer(env: Environment, name: string): string {
+  const { ssh, tailnetAddress } = [...env.nodes, env.witness].find((server) => server.name === name)!;
+  return `ssh -p ${ssh.port} ${ssh.user}@${ssh.host ?? tailnetAddress}`;
 }
 
 /** Confirms deploys, and declines any other question. */

@@ -1,5 +1,5 @@
 /** Generates docs/migrate.md. */
-import { GENERATED_PAGE_FOOTER, type GeneratedDocsPage } from "../runbooks/pages";
+import { GENERATED_PAGE_FOOTER, type GeneratedDocsPage } from "../page";
 import { GVFX_BASE_COMMAND } from "../../../scripts/command/invocation";
 import { CHECKLIST, MIGRATION_PHASE_TITLES, type ChecklistStep } from "../../../migration/checklist/steps";
 

@@ -1,5 +1,5 @@
 /** Generates the data move's runbook from the steps that the command runs. */
-import { GENERATED_PAGE_FOOTER } from "../runbooks/pages";
+import { GENERATED_PAGE_FOOTER } from "../page";
 import { MOVE_STEPS } from "../../../migration/data-move/plan";
 import type { DataMoveSettings, DataMovePhase } from "../../../migration/data-move/step";
 

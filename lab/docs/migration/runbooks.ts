@@ -8,7 +8,7 @@ import { ROLLBACK_TRIGGER_DESCRIPTIONS } from "../../../migration/cutover/trigge
 import { WORKER_DOWNTIME_BUDGET_TEXT, WORKER_DOWNTIME_BUDGET } from "../../../migration/cutover/watch-progress";
 import { buildDataMoveSettings } from "../../../migration/data-move/settings";
 import { renderDataMoveRunbook } from "./data-move";
-import { GENERATED_PAGE_FOOTER, renderStep, RUNBOOKS_FOLDER, type GeneratedDocsPage } from "../runbooks/pages";
+import { GENERATED_PAGE_FOOTER, type GeneratedDocsPage } from "../page";
 
 /**
  * Renders the checklist, and the data move, cutover and rollback runbooks.
@@ -17,9 +17,9 @@ import { GENERATED_PAGE_FOOTER, renderStep, RUNBOOKS_FOLDER, type GeneratedDocsP
 export function renderMigrationRunbooks(env: Environment): GeneratedDocsPage[] {
   return [
     renderChecklistPage(),
-    { file: `${RUNBOOKS_FOLDER}/data-move.md`, text: renderDataMoveRunbook(buildDataMoveSettings(env)) },
-    { file: `${RUNBOOKS_FOLDER}/cutover.md`, text: renderCutoverRunbook(env) },
-    { file: `${RUNBOOKS_FOLDER}/roll-back.md`, text: renderRollbackRunbook(env) },
+    { file: "docs/runbooks/data-move.md", text: renderDataMoveRunbook(buildDataMoveSettings(env)) },
+    { file: "docs/runbooks/cutover.md", text: renderCutoverRunbook(env) },
+    { file: "docs/runbooks/roll-back.md", text: renderRollbackRunbook(env) },
   ];
 }
 
@@ -151,11 +151,23 @@ function renderStepSections(
 ): string[] {
   const { all } = buildAllCutoverSteps(settings);
   return ids.flatMap(({ id }, index) => {
-    const { kind, acceptable, ...text } = all.find((step) => step.id === id)!;
-    return renderStep(
-      `Step \`${id}\`${kind === "check" ? ", read-only" : ""}${acceptable ? ", allows `--accept`" : ""}. `,
-      text,
-      index,
-    );
+    const { kind, acceptable, title, proves, normal, checkCommands, otherwise } = all.find((step) => step.id === id)!;
+    const fixes = otherwise.map((fix) => (/^(npm|npx|GVFX_ENV)/.test(fix) ? `\`${fix}\`` : fix));
+    return [
+      "",
+      `### ${index + 1}. ${title[0].toUpperCase()}${title.slice(1)}`,
+      "",
+      `Step \`${id}\`${kind === "check" ? ", read-only" : ""}${acceptable ? ", allows `--accept`" : ""}. Verifies: ${proves}.`,
+      "",
+      "```sh",
+      ...new Set(checkCommands),
+      "```",
+      "",
+      `Expected: ${normal}.`,
+      "",
+      ...(fixes.length === 1
+        ? [`Otherwise: ${fixes[0]}`]
+        : ["Otherwise:", "", ...fixes.map((fix, at) => `${at + 1}. ${fix}`)]),
+    ];
   });
 }
