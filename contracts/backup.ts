@@ -68,15 +68,6 @@ export const BACKUP_PATHS = {
   manifest: `${BACKUP_RUN_DATA_FOLDER}/manifest.json`,
 } as const;
 
-/** The systems whose own snapshots a backup can include. */
-export const CLUSTER_SNAPSHOTS = ["nomad", "consul", "vault"] as const;
-export type ClusterSnapshot = (typeof CLUSTER_SNAPSHOTS)[number];
-
-/** Returns the path of a MinIO object inside a restic snapshot. */
-export function objectPath(bucket: string, key: string): string {
-  return `${BACKUP_PATHS.objects}/${bucket}/${key}`;
-}
-
 /** Shell command that prints an image's collation version, such as "glibc 2.36". musl has none: it sorts by bytes. */
 export const COLLATION_VERSION_COMMAND = "getconf GNU_LIBC_VERSION 2>/dev/null || echo musl";
 

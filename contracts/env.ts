@@ -7,11 +7,6 @@ import { ENV_RANGES } from "./env-ranges";
 import { APP_SERVICES, type AppService } from "./services";
 import type { EnvEntry, EnvKind } from "./env-entry";
 
-type CatalogEntry = (typeof ENV_CATALOG)[number];
-
-/** Name of an environment variable in the app's contract. */
-export type EnvKey = CatalogEntry["key"];
-
 export const ENV_CONTRACT: readonly EnvEntry[] = ENV_CATALOG;
 
 /** The part of an environment that adds variables to the contract. */

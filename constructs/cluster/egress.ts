@@ -7,7 +7,6 @@ import { EGRESS_NETWORK } from "../../contracts/services";
 import { shellCode } from "../../contracts/shell";
 import type { Environment } from "../../environments/schema";
 import { loadShellScript } from "../shell-script";
-import { EGRESS_FAILOVER_FUNCTIONS } from "./egress-failover";
 import { EGRESS_ROUTING_FUNCTIONS, encodeDnsSuffix } from "./egress-routing";
 import type { ClusterNode } from "./node";
 import { NODE_BIN_DIR, SYSTEMD_UNIT_DIR } from "./paths";
@@ -18,6 +17,13 @@ export const EGRESS_SERVICE = "gvfx-egress";
 export const EGRESS_PROGRAM = `${NODE_BIN_DIR}/${EGRESS_SERVICE}`;
 /** Path of the egress service's systemd unit file. */
 export const EGRESS_UNIT = `${SYSTEMD_UNIT_DIR}/${EGRESS_SERVICE}.service`;
+
+/**
+ * Defines the shell function `monitor_exits`, which checks the exit node every two seconds and fails over. An exit node
+ * also answers the node's DNS queries, so an unhealthy one is deselected even if there is no alternative, and a
+ * candidate is pinged before it is selected. Requires `$exits`, `$known`, `$urls`, `$hosts` and `ensure_routing`.
+ */
+const EGRESS_FAILOVER_FUNCTIONS = loadShellScript("constructs/cluster/egress-failover.sh");
 
 type Egress = NonNullable<Environment["egress"]>;
 

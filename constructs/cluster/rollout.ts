@@ -23,11 +23,6 @@ export interface NodeRolloutProps {
   readonly secrets: (node: ClusterNode) => NodeSecrets;
   /** Private SSH key for all nodes. @default the operator's SSH agent */
   readonly sshPrivateKey?: string;
-  /**
-   * Machine IDs by node name. When an ID changes, the node's configuration files are uploaded again.
-   * @default none: a new machine is recognized by its host key
-   */
-  readonly machineIds?: Readonly<Record<string, string>>;
   /** Resources that must exist before configuration files are uploaded to any node. @default none */
   readonly dependsOn?: ITerraformDependable[];
 }
@@ -39,7 +34,6 @@ interface Delivery {
   readonly settings: TerraformLocal;
   readonly bundle: TerraformLocal;
   readonly connection: (scriptPath: string) => SSHProvisionerConnection;
-  readonly machineId?: string;
 }
 
 /**
@@ -82,13 +76,12 @@ export class NodeRollout extends Construct {
   private createDelivery(
     node: ClusterNode,
     script: TerraformLocal,
-    { env, nodes, secrets, sshPrivateKey, machineIds }: NodeRolloutProps,
+    { env, nodes, secrets, sshPrivateKey }: NodeRolloutProps,
   ): Delivery {
     const settings = renderApplyScriptVariables(env, node, nodes);
     assertNoTerraformTemplate(`the settings of ${node.name}`, settings);
     return {
       node,
-      machineId: machineIds?.[node.name],
       script,
       settings: new TerraformLocal(this, `settings-${node.name}`, settings),
       bundle: new TerraformLocal(this, `bundle-${node.name}`, bundleText(nodeBundle(env, node, nodes, secrets(node)))),
@@ -99,7 +92,7 @@ export class NodeRollout extends Construct {
 
   private addStep(
     step: ApplyMode | "settle",
-    { node, script, settings, bundle, connection, machineId }: Delivery,
+    { node, script, settings, bundle, connection }: Delivery,
     dependsOn: ITerraformDependable[],
   ): TerraformData {
     const inFolder = connection(`./${BUNDLE_UPLOAD_DIR}/apply-%RAND%.sh`);
@@ -135,7 +128,6 @@ export class NodeRollout extends Construct {
               // Upload the node's configuration again when its SSH host key changes: a replacement machine may have the
               // old machine's name and address, but has its own host key.
               hostKey: Fn.sha256(node.ssh.hostKey),
-              ...(machineId ? { machine: machineId } : {}),
             },
       provisioners: [folder, delivery, apply],
       dependsOn,

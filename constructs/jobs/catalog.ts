@@ -1,6 +1,6 @@
 /** The builder function of every platform job. */
 import type { ImageLock } from "../../contracts/images";
-import { SINGLETON_DATA_JOBS, JOB_KEYS, type JobKey, JOBS } from "../../contracts/services";
+import type { JobKey } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
 import { gatewayJob } from "../gateway/job";
 import { metricsJob } from "../metrics/job";
@@ -37,6 +37,3 @@ export const JOB_BUILDERS: Readonly<Record<JobKey, (env: Environment, lock: Imag
   binanceBackfill: binanceBackfillJob,
   metrics: metricsJob,
 };
-
-/** Jobs that hold data or must be singletons. If the environment sets `protect`, Terraform refuses to destroy them. */
-export const PROTECTED_JOBS: readonly JobKey[] = JOB_KEYS.filter((key) => SINGLETON_DATA_JOBS.includes(JOBS[key]));

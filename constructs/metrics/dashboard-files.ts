@@ -1,9 +1,8 @@
 /** The static files of the metrics page, which Prometheus serves. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { SOURCE_ROOT } from "../../environments/source-root";
 import { readRuntimeProgram } from "../jobs/program";
-import { BUNDLES, bundleFile, type BundleName } from "../jobs/runtime-bundle.cjs";
+import { BUNDLES, type BundleName } from "../jobs/runtime-bundle.cjs";
 
 /** Maps the metrics page's HTML, CSS and script file names to the bundles that provide their content. */
 const DASHBOARD_BUNDLES: Readonly<Record<string, BundleName>> = {
@@ -34,13 +33,4 @@ export function dashboardFiles(): Readonly<Record<string, string>> {
     readRuntimeProgram(BUNDLES[bundle].output),
   ]);
   return Object.fromEntries([...bundles, ...chartFiles]);
-}
-
-/**
- * Returns the local paths of the metrics page's static files ({@link dashboardFiles}). Requires a writable runtime/
- * folder.
- */
-export function dashboardSources(): Readonly<Record<string, string>> {
-  const own = Object.entries(DASHBOARD_BUNDLES).map(([name, bundle]) => [name, bundleFile(SOURCE_ROOT, bundle)]);
-  return { ...Object.fromEntries(own), ...chartLibraryFiles() };
 }

@@ -8,8 +8,6 @@ interface QueueOptions<T> {
   /** Maximum length. Above it, `expendable` items are dropped first, then the oldest. */
   readonly limit: number;
   readonly expendable?: (item: T) => boolean;
-  /** Chooses the next item to deliver. @default the oldest */
-  readonly selectNext?: (waiting: readonly T[]) => T;
   readonly onFailure: (error: unknown) => void;
   /** The steady clock. */
   readonly now: () => number;
@@ -52,7 +50,7 @@ export class DeliveryQueue<T> {
 
   private async drain(): Promise<void> {
     while (this.waiting.length > 0) {
-      const item = (this.current = this.options.selectNext?.(this.waiting) ?? this.waiting[0]);
+      const item = (this.current = this.waiting[0]);
       try {
         await this.deliver(item);
       } catch (error) {

@@ -7,7 +7,7 @@ import { PINNED_VERSIONS } from "../../../contracts/versions";
 import { hostKeyFingerprint, runScript, buildSshArguments, SshFailure } from "../../../scripts/systems/ssh";
 import { failedOutcome } from "../../../scripts/command/outcome";
 import { checkNodeSshLogin } from "../../../scripts/health/doctor/checks/nodes";
-import { PROBE_SCRIPT_BODY } from "../../../scripts/health/doctor/probe/body";
+import { PROBE_SCRIPT_BODY } from "../../../scripts/health/doctor/probe/script";
 import type { NodeFacts } from "../../../scripts/health/doctor/probe/facts";
 import { IncompleteProbeOutput } from "../../../scripts/health/doctor/probe/lines";
 import { parseProbedNodeFacts } from "../../../scripts/health/doctor/probe/parse-facts";

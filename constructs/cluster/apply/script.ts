@@ -19,7 +19,6 @@ import { CONSUL_USER } from "../units";
 import { CONSUL_APPLY_FUNCTIONS, formatGossipKeyCopyCommand } from "./consul";
 import { BUNDLE_INSTALL_FUNCTIONS } from "./files";
 import { INSTALL_PROGRAMS } from "./install";
-import { APPLY_MAIN_SCRIPT } from "./main";
 import { buildOwnerSettings, OWNER_FUNCTIONS } from "./owner";
 import { buildForeignAgentCheckSettings, FOREIGN_AGENT_CHECK_SCRIPT } from "./ownership";
 import { QUORUM_CHECK_FUNCTIONS } from "./quorum";
@@ -204,6 +203,16 @@ bundle=$staging/bundle
 trap 'rm -rf "$work" "$bundle" "$staging"-folder-*.sh' EXIT
 trap 'exit 1' HUP INT TERM
 `;
+
+/**
+ * Last part of the script that installs a node's configuration. It runs in one of three modes:
+ * - `prepare` (adoption only) does all the work that is possible while the existing Nomad agent runs, so that all three
+ *   agents can then be replaced within seconds.
+ * - `start` replaces an adopted node's agent, and immediately starts a server that is down or has never joined a
+ *   cluster. Starting a server cannot break quorum, and the first start of all three would otherwise wait forever.
+ * - `turn` applies every other change, one node at a time, and requires a healthy cluster before and after.
+ */
+const APPLY_MAIN_SCRIPT = loadShellScript("constructs/cluster/apply/main.sh");
 
 /** The part of the apply script that is the same on every node. */
 export const APPLY_SCRIPT_BODY = [

@@ -10,10 +10,13 @@ import { PORT_GUARD_SERVICE } from "../../../../contracts/port-guard";
 import { OWNER_FUNCTIONS } from "../../../../constructs/cluster/apply/owner";
 import { LIST_FOREIGN_AGENTS_FUNCTION } from "../../../../constructs/cluster/apply/ownership";
 import { NODE_BIN_DIR } from "../../../../constructs/cluster/paths";
-import { PROBE_SCRIPT_BODY } from "./body";
+import { loadShellScript } from "../../../../constructs/shell-script";
 import { DOCKER_CONFIG_PROBE_SCRIPT } from "./docker-config";
 import type { TcpEndpoint, ProbePlan } from "./plan";
 import { PROBE_BEGIN_MARKER, PROBE_END_MARKER } from "./markers";
+
+/** The part of the script that is the same for every node. It follows the node's variables. */
+export const PROBE_SCRIPT_BODY = loadShellScript("scripts/health/doctor/probe/body.sh");
 
 /** Number of round trips for reading the node's clock. The shortest one is used, as in NTP. */
 const CLOCK_SAMPLE_COUNT = 5;
