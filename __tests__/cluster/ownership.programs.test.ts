@@ -1,4 +1,4 @@
-/** The apply script on nodes that it did not create, and on those of earlier releases. */
+/** The apply script on nodes that it did not create. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { NodeDouble } from "./support/node-double";
@@ -81,17 +81,3 @@ test("the deploy writes an ownership marker file before its first change, so tha
   node.unset("broken.consul");
   expect((await node.run("start")).status).toBe(0);
 });
-
-test.each([
-  ["finished", ["owner"]],
-  ["interrupted", ["owner", "nomad", "consul"]],
-])(
-  "a node without an ownership marker, left by an earlier release's %s deploy, is upgraded and gets the marker",
-  async (_, absent) => {
-    await node.settled();
-    for (const name of absent) node.delete(`${STATE}/${name}`);
-    node.set("processes", "4026 7 /usr/local/bin/nomad agent -config=/etc/nomad.d/agent.json\n");
-    expect((await node.run("turn")).status).toBe(0);
-    expect(node.has(`${STATE}/owner`)).toBe(true);
-  },
-);

@@ -27,7 +27,7 @@ import { awaitAlert, readAlerts, type ReceivedAlert } from "./support/received-a
 import { check, log, step } from "./support/sequence";
 import { readVerifiedModels, storeModel, type StoredModel } from "./support/stored-models";
 
-const RELEASE = process.env.GVFX_E2E_RELEASE ?? "efbd61ea";
+const RELEASE = process.env.GVFX_E2E_RELEASE ?? "267237fa";
 const RELEASED_ENVIRONMENT_FILE = "environments/lab.ts";
 const ENVIRONMENT_FILE = "lab/environments/lab.ts";
 const LOCK_FILE = ".gvfx/lab/images.lock.json";
@@ -77,10 +77,6 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
   let lock: string;
   let model: StoredModel;
   let backup: string;
-  /** Releases before 1.1.0 cannot declare a job or a secret. */
-  let declares: boolean;
-  /** The guardian stores its pages since 1.3.0. It takes over those of an earlier one, and repeats them once. */
-  let storesPages: boolean;
   let pagedAt: Date;
 
   const inClone = (line: string, quiet = false) => {
@@ -134,16 +130,12 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
     await inClone(`git checkout --quiet ${RELEASE}`);
     await inClone("npm ci --no-audit --no-fund", true);
     await gvfx("lab up");
-    declares = existsSync(join(clone, "environments/schema/app.ts"));
-    storesPages = existsSync(join(clone, "runtime/guardian/paging/store.ts"));
-    if (declares) {
-      appendFileSync(join(clone, RELEASED_ENVIRONMENT_FILE), `Object.assign(lab, ${JSON.stringify({ app: APP })});\n`);
-      writeFileSync(join(clone, ".gvfx/lab/report-key"), "stored-before");
-      await gvfx("deploy foundation --yes");
-      await gvfx(`secrets put ${SECRET} --file .gvfx/lab/report-key`);
-      await gvfx("deploy --yes");
-      await awaitRun();
-    }
+    appendFileSync(join(clone, RELEASED_ENVIRONMENT_FILE), `Object.assign(lab, ${JSON.stringify({ app: APP })});\n`);
+    writeFileSync(join(clone, ".gvfx/lab/report-key"), "stored-before");
+    await gvfx("deploy foundation --yes");
+    await gvfx(`secrets put ${SECRET} --file .gvfx/lab/report-key`);
+    await gvfx("deploy --yes");
+    await awaitRun();
     await insertRow("e2e_upgrade", { written: "before" });
     model = await storeModel();
     await awaitHealthy();
@@ -171,8 +163,7 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
       const { output } = await inMachine(node, "cat", `${ROLLOUT_STATE_DIR}/owner`);
       expect([node, output.trim()]).toEqual([node, `tv-goldviewfx-platform\nenvironment=lab\n${ca.trim()}`]);
     }
-    // The guardian of 1.2.0 can wrongly resolve the page when a planned downtime ends. So it opens the page again after
-    // the last downtime, before the cutover stack replaces it.
+    // The release's guardian still resolves and opens pages while the other three stacks are upgraded.
     await setKillSwitch(false);
     await eventually(90, async () => {
       expect((await readAlerts(pagedAt)).findLast(isAboutKillSwitch)).toMatchObject({ severity: "info" });
@@ -180,14 +171,13 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
     await openPage();
     await gvfx("deploy --yes");
     await eventually(120, expectData);
-    if (declares) await awaitRun();
+    await awaitRun();
   });
 
   step("after the upgrade, an alert that the earlier release opened is taken over and then resolved", 5, async () => {
-    const open = storesPages ? ["new"] : [undefined, "reminder"];
-    await eventually(90, async () => expect(await readChanges()).toEqual(open));
+    await eventually(90, async () => expect(await readChanges()).toEqual(["new"]));
     await setKillSwitch(false);
-    await eventually(90, async () => expect(await readChanges()).toEqual([...open, "resolved"]));
+    await eventually(90, async () => expect(await readChanges()).toEqual(["new", "resolved"]));
   });
 
   check("after the upgrade, gvfx diff shows no changes, and the image lock file is unchanged", 5, async () => {

@@ -350,11 +350,11 @@ describe("a failure to compare the app's and the exchange's positions", () => {
   test.each<[string, () => void, RegExp]>([
     ["an unreachable exchange", () => (failures = onAllNodes({ error: "timeout" })), /the exchange: timeout/],
     ["unreadable books", () => (app = { error: "no table" }), /the app: no table/],
-    ["an earlier API", () => (overrides = onAllNodes({ status: 404 })), /Fix: gvfx deploy app$/],
+    ["an error status", () => (overrides = onAllNodes({ status: 404 })), /the API answered 404/],
     ["a malformed reading", () => (overrides = onAllNodes(ok({ hasKey: true }))), /gave no reading/],
     ["no replica", () => (down = new Set(NODES)), /no replica of the API runs/],
     [
-      "a Consul policy of an earlier release",
+      "a Consul policy that denies a key",
       () => void [kv.set(KEYS.traffic, "legacy"), down.add(`/v1/kv/${KEYS.dataMove}`)],
       /Fix: gvfx deploy foundation$/,
     ],

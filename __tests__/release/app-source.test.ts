@@ -1,15 +1,5 @@
 /** Reading commits, functions and schemas from a real Git repository. */
-import {
-  cpSync,
-  existsSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  symlinkSync,
-  utimesSync,
-} from "node:fs";
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, utimesSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { findUnsupportedInputs } from "../../images/unsupported.cjs";
@@ -132,16 +122,14 @@ test("Convex functions marked export-ignore are still fetched, and a failing Git
   expect(await source.withCheckout(commit, async (folder) => existsSync(join(folder, TABLES)))).toBe(true);
 });
 
-test("in Convex functions that gvfx 1.0.0 saved, the node_modules symlink is replaced by a copy of the packages, if their versions match bun.lock", async () => {
+test("the Convex functions are saved with a copy of their packages, and only if their versions match bun.lock", async () => {
   const commit = app.commit("Import", { "convex/data.ts": 'import "fees";', "bun.lock": '["fees@1.0.0"]' });
   const install = (version: string) =>
     app.write({ "node_modules/fees/package.json": JSON.stringify({ name: "fees", version }) });
-  cpSync(join(app.folder, "convex"), join(store, commit, "convex"), { recursive: true });
-  symlinkSync(join(app.folder, "node_modules"), join(store, commit, "node_modules"));
   install("2.0.0");
-  await expect(open(undefined).fetchFunctions(commit)).rejects.toThrow(problem("package-not-locked"));
+  await expect(open(app.folder).fetchFunctions(commit)).rejects.toThrow(problem("package-not-locked"));
   install("1.0.0");
-  await open(undefined).fetchFunctions(commit);
+  await open(app.folder).fetchFunctions(commit);
   install("2.0.0");
   expect(readFileSync(join(store, commit, "node_modules/fees/package.json"), "utf8")).toContain("1.0.0");
 });

@@ -42,21 +42,20 @@ test.each([
   await expect(readMarketDataReport(await serve(JOBS.worker, [pages]))).rejects.toThrow(message);
 });
 
-test("open alerts are read from a guardian of version 1.2.0, which reports no silences", async () => {
-  const pages = [{ id: "outage:api", severity: "critical", summary: "The API fails" }];
-  expect(
-    await readOpenAlertsAndSilences(await serve(JOBS.guardian, [{ "/pages": { pages, isComplete: true } }])),
-  ).toEqual({
-    pages: [{ ...pages[0], conditions: {} }],
+test("the open alerts and silences are read from the guardian", async () => {
+  const conditions = { "outage:api": { severity: "critical", level: 0 } };
+  const report = {
+    pages: [{ id: "outage:api", severity: "critical", summary: "The API fails", conditions }],
     isComplete: true,
-    silences: [],
-  });
+    silences: [{ id: "outage:api", until: "2026-01-01T00:00:00.000Z", conditions }],
+  };
+  expect(await readOpenAlertsAndSilences(await serve(JOBS.guardian, [{ "/pages": report }]))).toEqual(report);
 });
 
 test.each<[string, [Record<string, object>][]]>([
   ["is not running", []],
-  ["earlier version", [[{}]]],
-  ["previous instance", [[{ "/pages": { pages: [], isComplete: false } }]]],
+  ["404", [[{}]]],
+  ["previous instance", [[{ "/pages": { pages: [], isComplete: false, silences: [] } }]]],
 ])(
   "reading the open alerts throws if the guardian cannot list them all, with a message that contains '%s'",
   async (message, allocations) => {

@@ -106,7 +106,7 @@ describe("halt", () => {
 
   test.each<[string, () => unknown, string]>([
     ["does not follow Consul", () => platform.stuck.set("server-2", "open"), "open"],
-    ["is of an earlier release", () => platform.stuck.set("server-2", "not a state"), "unknown"],
+    ["answers in an unknown format", () => platform.stuck.set("server-2", "not a state"), "unknown"],
     [
       "only this machine cannot reach",
       () => [platform.down.add("server-2"), platform.passing.add("server-2")],

@@ -66,7 +66,7 @@ test.each([
 });
 
 test.each([
-  ["an earlier version's API", { status: 404 }, /deploy app/],
+  ["an error status", { status: 404 }, /404/],
   ["another answer", { status: 200, body: { hasKey: true } }, /unknown format/],
 ])(
   "`trading status` reports a positions error if the positions request gets an unusable response: %s",

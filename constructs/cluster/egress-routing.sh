@@ -20,11 +20,8 @@ ensure_rules() {
   present=$(ip "$1" rule show protocol kernel) || return 1
   list_rules "$1" | while read -r pref rule; do
     case $present in *"$pref:"*) continue ;; esac
-    earlier=$(ip "$1" rule show pref "$pref")
     # shellcheck disable=SC2086 # $rule is a list of arguments.
     ip "$1" rule add pref "$pref" $rule protocol kernel || exit 1
-    # Delete an earlier release's rule only after its replacement exists.
-    [ -z "$earlier" ] || ip "$1" rule del pref "$pref"
   done
 }
 

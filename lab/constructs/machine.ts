@@ -179,8 +179,7 @@ export class LabMachine extends Construct {
       devices: [TUN],
       restart: "unless-stopped",
       mustRun: true,
-      // Keep the entrypoint of an earlier release's sidecar, because replacing a sidecar also replaces its machine.
-      lifecycle: { ignoreChanges: [...IGNORED_CONTAINER_ATTRIBUTES, "entrypoint"] },
+      lifecycle: { ignoreChanges: [...IGNORED_CONTAINER_ATTRIBUTES] },
     });
   }
 }

@@ -33,11 +33,6 @@ export interface PostCutoverMonitoringProgress {
     { readonly at: number; readonly recovered: boolean; readonly verdict: string; readonly reason: string } | undefined;
   /** The checks that currently do not pass, each as "<name>: <reason>". */
   readonly pending: readonly string[];
-  /**
-   * Whether the deployed guardian (the monitoring job) is an old version that does not report on the worker's health
-   * (its "trading" verdict).
-   */
-  readonly outdatedGuardian: boolean;
 }
 
 interface TimeSpan {
@@ -62,7 +57,6 @@ export function computePostCutoverMonitoringProgress(
   let healthyMs = 0;
   let gaps: TimeSpan[] = [];
   let breach: PostCutoverMonitoringProgress["breach"];
-  let outdatedGuardian = false;
 
   for (const [index, entry] of sorted.entries()) {
     if (entry.kind === "start") latestVerdicts.clear();
@@ -72,8 +66,6 @@ export function computePostCutoverMonitoringProgress(
         verdict: entry.verdict ?? MISSING_VERDICT.verdict,
         reason: entry.reason ?? "",
       });
-    if (entry.kind === "summary") outdatedGuardian = entry[TRADING_CHECK] === undefined;
-    else if (entry.kind === "start" || entry.kind === TRADING_CHECK) outdatedGuardian = false;
 
     const next = sorted.at(index + 1);
     const span = { from: Math.max(from, Date.parse(entry.at)), to: Math.min(to, next ? Date.parse(next.at) : to) };
@@ -97,7 +89,6 @@ export function computePostCutoverMonitoringProgress(
     healthyMs,
     breach,
     pending: notPassing().map((name) => `${name}: ${verdictOf(name).reason}`),
-    outdatedGuardian,
   };
 }
 

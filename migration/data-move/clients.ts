@@ -102,10 +102,9 @@ export interface DataMoveConsulClient {
   halt(): Promise<TradingHalt | undefined>;
   /**
    * Stores a trading halt in Consul. If one is already active, its time and reason are kept.
-   * @returns the active halt, or undefined if the cluster was deployed by an older gvfx version, which denies access to
-   * the key
+   * @returns the active halt
    */
-  setHalt(wanted: TradingHalt): Promise<TradingHalt | undefined>;
+  setHalt(wanted: TradingHalt): Promise<TradingHalt>;
   /** Returns the verdict and JSON report that the last data move stored in Consul. */
   evidence(): Promise<DataMoveVerdictAndReport>;
   /** Returns which of the move's verdict and report keys the Consul token may not write. Changes nothing. */

@@ -154,11 +154,7 @@ export class PositionMonitor {
       ...Object.entries(comparison?.errors ?? {}).map(([source, text]) => `the ${source}: ${text}`),
     ]);
     const texts = [...new Set(causes.length > 0 ? causes : [otherCause])].map((it) => it.slice(0, MAX_ERROR_LENGTH));
-    const fix = readings.some(({ isOutdated }) => isOutdated)
-      ? "gvfx deploy app"
-      : isDenied
-        ? "gvfx deploy foundation"
-        : "run gvfx trading status, and compare them at the exchange";
+    const fix = isDenied ? "gvfx deploy foundation" : "run gvfx trading status, and compare them at the exchange";
     const summary =
       `The app's positions could not be compared with the exchange's for ${WARN_AFTER_MS / 60_000} minutes, ` +
       `so a difference would go unnoticed (${joinWithLimit(texts, 2, "; ")}). Fix: ${fix}`;

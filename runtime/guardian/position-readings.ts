@@ -15,8 +15,6 @@ export interface ReplicaPositionsResult {
   readonly hasNoKey?: boolean;
   /** Why the positions could not be read from the API replica. */
   readonly error?: string;
-  /** Whether the API replica runs an older preload script (runtime/app-preload) that cannot report positions. */
-  readonly isOutdated?: boolean;
 }
 
 export const isPositionComparisonComplete = ({ errors }: PositionComparison): boolean =>
@@ -41,7 +39,6 @@ export async function readPositionsFromReplica(
       headers: { authorization: `Bearer ${apiToken}` },
       timeoutMs: POSITIONS_TIMEOUT_MS,
     });
-    if (status === 404) return finish({ error: "the API is of an earlier version", isOutdated: true });
     if (status !== 200) return finish({ error: `the API answered ${status}` });
     const reading = tryParseJson<PositionsReading>(text);
     if (typeof reading?.hasKey !== "boolean") return finish({ error: "the API answered without a reading" });

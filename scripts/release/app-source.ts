@@ -3,9 +3,9 @@
  * functions, so that a rollback needs no checkout.
  */
 import { existsSync, readFileSync } from "node:fs";
-import { mkdtemp, readlink, rename, rm } from "node:fs/promises";
+import { mkdtemp, rename, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
-import { dirname, join, resolve } from "node:path";
+import { join, resolve } from "node:path";
 import type { EnvDeclarations } from "../../contracts/env";
 import { ProblemError } from "../../contracts/problem";
 import { pluralize } from "../command/format";
@@ -129,14 +129,7 @@ export class AppSourceCodeReader {
   async fetchFunctions(functions: string): Promise<void> {
     const { git, checkout } = this.options;
     const folder = this.functionsFolder(functions);
-    if (existsSync(folder)) {
-      // Platform version 1.0.0 cached node_modules as a symlink into the app's checkout, instead of a copy.
-      const modules =
-        functions === DEPLOYED_BY_DATA_MOVE_MARKER
-          ? undefined
-          : await readlink(join(folder, "node_modules")).catch(() => undefined);
-      return modules === undefined ? undefined : this.keepPackages(folder, dirname(modules), functions);
-    }
+    if (existsSync(folder)) return;
     const hasCommit = (): Promise<boolean> =>
       this.git("cat-file", "-e", `${functions}^{commit}`).then(
         () => true,
@@ -153,7 +146,8 @@ export class AppSourceCodeReader {
     const partial = `${folder}.partial`;
     await extractConvexFunctions(git, checkout, functions, partial);
     replaceFile(join(partial, SQL_SCHEMA_FILE), await this.readSqlSchema(functions));
-    await this.keepPackages(partial, resolve(checkout), functions);
+    const lock = await this.git("show", `${functions}:bun.lock`).catch(() => undefined);
+    copyConvexFunctionPackages(partial, { checkout: resolve(checkout), commit: functions, lock });
     await rename(partial, folder);
   }
 
@@ -171,11 +165,6 @@ export class AppSourceCodeReader {
         sql[0] !== sql[1] &&
         "the backend's SQL for the Postgres schema differs. A rollback leaves tables and columns as the newer release made them",
     ].filter((change) => change !== false);
-  }
-
-  private async keepPackages(folder: string, checkout: string, commit: string): Promise<void> {
-    const lock = await this.options.git(["-C", checkout, "show", `${commit}:bun.lock`]).catch(() => undefined);
-    copyConvexFunctionPackages(folder, { checkout, commit, lock });
   }
 
   /** Reads the text files in `APP_SOURCE_FOLDERS_TO_SCAN` at a commit, with a single `git grep`. */

@@ -15,7 +15,7 @@ import {
 import { APP_STATUS_REPORT_HTTP_PATH } from "../../runtime/shared/work-report";
 import { gvfxInvocation } from "../command/invocation";
 import type { AllocationAddress, Connection } from "./connection";
-import { UnexpectedResponse, type TransportOptions } from "./http";
+import type { TransportOptions } from "./http";
 import { NomadApi } from "./nomad/api";
 import { NomadVariablesClient } from "./nomad/variables";
 
@@ -75,22 +75,19 @@ const conditionsSchema = z.record(
   z.string(),
   z.object({ severity: z.enum(["critical", "warning"]), level: z.number() }),
 );
-/**
- * Schema of the open alerts that the watchdog job (the guardian) reports. A guardian from platform release 1.2.0 omits
- * `conditions` and `silences`.
- */
+/** Schema of the open alerts that the watchdog job (the guardian) reports. */
 const pageReportSchema = z.object({
   pages: z.array(
     z.object({
       id: z.string(),
       severity: z.string(),
       summary: z.string(),
-      conditions: conditionsSchema.default({}),
+      conditions: conditionsSchema,
       silencedUntil: z.string().optional(),
     }),
   ),
   isComplete: z.boolean(),
-  silences: z.array(z.object({ id: z.string(), until: z.string(), conditions: conditionsSchema })).default([]),
+  silences: z.array(z.object({ id: z.string(), until: z.string(), conditions: conditionsSchema })),
   undelivered: z.object({ count: z.number(), error: z.string() }).optional(),
 });
 
@@ -116,8 +113,7 @@ async function locateAllocations(
 /**
  * Fetches the market data report directly from the running worker, so it works while the guardian job is down.
  * @returns undefined if no worker runs on Nomad, for example while its allocation waits for the lease
- * @throws Error if the report cannot be read, or the worker has none because it just started or its version does not
- * produce one
+ * @throws Error if the report cannot be read, or the worker has none because it just started
  */
 export async function readMarketDataReport(
   connection: AllocationAccess,
@@ -130,9 +126,7 @@ export async function readMarketDataReport(
       await connection.readAllocation(worker, APP_STATUS_REPORT_HTTP_PATH, signal),
     );
     if (marketData) return marketData;
-    throw new Error(
-      "the worker has no market data report: it is still starting, or was deployed by a platform version without such reports",
-    );
+    throw new Error("the worker has no market data report: it is still starting");
   };
   const results = await Promise.allSettled((await locateAllocations(connection, JOBS.worker, { signal })).map(read));
   // Only the worker that holds the lease has a report, so ignore errors from the other allocations if one is found.
@@ -154,8 +148,7 @@ export async function readOpenAlertsAndSilences(
   if (guardians.length === 0) throw new Error(`${JOBS.guardian} is not running. Fix: ${gvfx} deploy cutover`);
   const requests = guardians.map((guardian) => connection.readAllocation(guardian, OPEN_PAGES_HTTP_PATH, signal));
   const response = await Promise.any(requests).catch(({ errors: [cause] }: AggregateError) => {
-    if (!(cause instanceof UnexpectedResponse && cause.status === 404)) throw cause;
-    throw new Error(`${cause.message}. The guardian is of an earlier version. Fix: ${gvfx} deploy cutover`, { cause });
+    throw cause;
   });
   const report = pageReportSchema.parse(response);
   if (!report.isComplete)

@@ -23,7 +23,7 @@ test.each([
   ["alert rejected", reply({ alertError: "the destination answered 404" }), 1, "404"],
   ["heartbeat withheld", reply({ heartbeatError: "withheld: consul cannot be read" }), 1, "consul"],
   ["no guardian", undefined, 1, "deploy cutover"],
-  ["a guardian of an earlier release", "not found", 2, "deploy cutover"],
+  ["a reply without a result", "not found", 2, "logs guardian"],
 ])("alerts test prints the expected message and exit status: %s", async (scene, output, status, text) => {
   const lines: string[] = [];
   const write = (line: string) => void lines.push(line);

@@ -87,16 +87,6 @@ test.each<readonly [string, number, number, (now: number) => ClientsDouble["plan
   },
 );
 
-test("an outdated guardian without a trading verdict stops the observation period at once, and time before its upgrade is not counted", async () => {
-  const { operator, elapsed, clients } = createWatch(
-    (planted, s) => (planted.guardian = s < 150 ? { trading: undefined } : {}),
-  );
-  expect([(await operator.reads("an older guardian", "run")).status, elapsed()]).toEqual([3, 0]);
-  expectLegacyKept(clients);
-  clients.now += 150_000;
-  expect([(await operator.types("run")).status, elapsed()]).toEqual([0, 270]);
-});
-
 test("a cutover killed in the retire-legacy step checks the worker again on resume, and keeps legacy running if no worker runs", async () => {
   const { operator, clients } = createWatch();
   await new Promise<void>((killed) => {

@@ -107,15 +107,15 @@ describe("Consul", () => {
     expect(healthy.heard[0].headers["x-consul-token"]).toBe("tok");
   });
 
-  test("reads the trading halt, treats a 403 from an earlier release's cluster as no halt, and fails on a server error", async () => {
+  test("reads the trading halt, and fails if access is denied or on a server error", async () => {
     const readHalt = async (answer: unknown) =>
       keys((await serve({ "GET /v1/kv/gvfx/trading-halt?consistent": answer })).address).halt();
     expect(await readHalt(value('{"state":"halted","since":"T","reason":"r"}'))).toEqual({ since: "T", reason: "r" });
-    expect(await readHalt(403)).toBeUndefined();
+    await expect(readHalt(403)).rejects.toThrow("the token may not");
     await expect(readHalt(500)).rejects.toThrow("500");
   });
 
-  test("setting a trading halt overwrites the record of a resumed halt, keeps an active halt, and stores nothing if access is denied", async () => {
+  test("setting a trading halt overwrites the record of a resumed halt, keeps an active halt, and fails if access is denied", async () => {
     const wanted = { since: "U", reason: "undo" };
     const setHalt = async (stored: unknown, applied: unknown = true) => {
       const { address, heard } = await serve({
@@ -127,7 +127,7 @@ describe("Consul", () => {
     const resumed = value('{"state":"resumed","since":"T","reason":"r","resumedAt":"T"}');
     expect(await setHalt(resumed)).toEqual([wanted, '{"state":"halted","since":"U","reason":"undo"}']);
     expect(await setHalt(value('{"state":"halted","since":"T","reason":"r"}'))).toEqual([{ since: "T", reason: "r" }]);
-    expect(await setHalt(403)).toEqual([undefined]);
+    await expect(setHalt(403)).rejects.toThrow("the token may not");
     await expect(setHalt(resumed, 500)).rejects.toThrow("500");
   });
 

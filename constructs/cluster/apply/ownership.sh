@@ -3,10 +3,9 @@
 # They run on a node as root, in the apply script, the ownership check and doctor.
 # shellcheck disable=SC2154 # The script that includes this fragment sets the variables.
 
-# Succeeds if the platform manages this node. Releases before the owner file left a fingerprint or, if interrupted,
-# at least the Consul unit, which they wrote first.
+# Succeeds if the platform manages this node.
 is_ours() {
-  [ -e "$state/owner" ] || [ -e "$state/nomad" ] || [ -e "$state/consul" ] || grep -qsF -- "$own_argument" "$consul_unit"
+  [ -e "$state/owner" ]
 }
 
 # owns PROGRAM: succeeds if the platform manages this agent. On a managed node, one agent may still be the

@@ -212,7 +212,6 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
         "If rows differ from the exchange's, see [Known faults of the app](../reference/app-faults.md).",
         "If the guardian is silent, check the job `gvfx-guardian`.",
         `If the failover budget is exceeded: \`${commands.why}\``,
-        `If the guardian is outdated: \`${commands.deploy("cutover")}\``,
         commands.run,
       ],
       perform: (context) => watchPlatformHealth(context, settings),

@@ -143,15 +143,10 @@ function unhealthyGuardianOutcome(
 
 /** Returns the outcome that ends the post-cutover monitoring early, or undefined if it can continue. */
 function findStopOutcome(
-  { breach, pending, outdatedGuardian }: PostCutoverMonitoringProgress,
+  { breach, pending }: PostCutoverMonitoringProgress,
   { began, now, pendingSince = now }: { readonly began: number; readonly now: number; readonly pendingSince?: number },
   { commands, triggerVerdictTimeout: triggersJudgedWithin }: CutoverSettings,
 ): CheckOutcome | undefined {
-  if (outdatedGuardian)
-    return inconclusiveOutcome(
-      "the guardian is from an older release and does not record whether the worker runs, so the time monitored so far does not count",
-      `upgrade it, after any earlier stack that has changes: ${commands.deploy("cutover")}; the monitoring period restarts from that deploy`,
-    );
   // Stop monitoring if worker downtime has exceeded `WORKER_DOWNTIME_BUDGET` since this command started. If the budget
   // was exceeded earlier, stop only if the worker has not recovered within one more budget period.
   if (breach && (breach.at >= began || (!breach.recovered && now - began > WORKER_DOWNTIME_BUDGET.milliseconds)))

@@ -3,28 +3,14 @@
  * move's result.
  */
 import type { KvPaths } from "../../../contracts/kv";
-import {
-  findActiveHalt,
-  formatHaltRecord,
-  parseHaltRecord,
-  type TradingHalt,
-} from "../../../runtime/guardian/halt-record";
-import { ConsulKeyAccessDenied, ConsulCluster } from "../../../scripts/systems/consul/cluster";
+import { findActiveHalt, formatHaltRecord, parseHaltRecord } from "../../../runtime/guardian/halt-record";
+import { ConsulCluster } from "../../../scripts/systems/consul/cluster";
 import type { TransportOptions } from "../../../scripts/systems/http";
 import { findUnwritableConsulKeys } from "../../key-permissions";
 import type { DataMoveVerdictAndReport, DataMoveConsulClient } from "../clients";
 
 /** Name under which the data move's verdict is stored in Consul. Must match constructs/cutover/evidence.ts. */
 const DATA_MOVE_GATE = "data-move";
-
-/**
- * Ignores a Consul permission error for the trading halt key. A cluster deployed by an older gvfx version denies access
- * to that key, and does not support trading halts.
- */
-function ignoreDenial(error: unknown): undefined {
-  if (!(error instanceof ConsulKeyAccessDenied)) throw error;
-  return undefined;
-}
 
 /**
  * Creates a client for the data move's Consul keys.
@@ -44,16 +30,13 @@ export function createDataMoveConsulClient(
       const [worker, traffic] = await Promise.all([read(paths.workerOwner), read(paths.traffic)]);
       return { worker, traffic };
     },
-    halt: async () => findActiveHalt(parseHaltRecord(await read(paths.tradingHalt).catch(ignoreDenial)), []),
+    halt: async () => findActiveHalt(parseHaltRecord(await read(paths.tradingHalt)), []),
     async setHalt(wanted) {
-      const store = async (): Promise<TradingHalt> => {
-        const entry = await kv.read(paths.tradingHalt);
-        const active = findActiveHalt(parseHaltRecord(entry?.value), []);
-        if (active) return active;
-        if (await kv.write(paths.tradingHalt, formatHaltRecord({ state: "halted", ...wanted }), entry)) return wanted;
-        throw new Error(`another client has just changed ${paths.tradingHalt}. Fix: repeat this command`);
-      };
-      return store().catch(ignoreDenial);
+      const entry = await kv.read(paths.tradingHalt);
+      const active = findActiveHalt(parseHaltRecord(entry?.value), []);
+      if (active) return active;
+      if (await kv.write(paths.tradingHalt, formatHaltRecord({ state: "halted", ...wanted }), entry)) return wanted;
+      throw new Error(`another client has just changed ${paths.tradingHalt}. Fix: repeat this command`);
     },
     async evidence(): Promise<DataMoveVerdictAndReport> {
       const [verdict, record] = await Promise.all([read(verdictKey), read(recordKey)]);

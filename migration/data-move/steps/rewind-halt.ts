@@ -26,19 +26,11 @@ export const describePostUndoTradingHalt = ({
  * Stores the trading halt in Consul, so that the gateways and the guardian (the monitoring job) enforce it. Returns the
  * active halt.
  */
-export async function recordTradingHaltAfterUndo({ clients, move, say }: DataMoveStepContext): Promise<TradingHalt> {
-  const wanted = {
+export async function recordTradingHaltAfterUndo({ clients, move }: DataMoveStepContext): Promise<TradingHalt> {
+  return clients.keys.setHalt({
     since: clients.clock.now().toISOString(),
     reason: `the undo of data move ${move} discarded the trades since the thaw; reconcile with the exchange`,
-  };
-  const stored = await clients.keys.setHalt(wanted);
-  // Continue even if Consul denies access to the trading halt key: only a deploy can grant that access, and deploys are
-  // refused until the undo ends.
-  if (!stored)
-    say(
-      "Consul denies access to the trading halt key, so only the kill switch halts trading. After the undo, deploy all stacks",
-    );
-  return stored ?? wanted;
+  });
 }
 
 /** Enables legacy's kill switch with the halt's reason, so that only `gvfx trading resume` clears it. */

@@ -69,7 +69,7 @@ Exit status: 0 when everything sent was accepted, 1 when not, 2 when the test co
         const result = resultSchema.safeParse(parseJson(output.join(""))).data;
         if (!result)
           throw new Error(
-            `The deployed guardian does not support test alerts, so none was sent.\nFix: ${gvfx} deploy cutover`,
+            `The guardian returned no result, so the test alert may not have been sent.\nFix: find the cause: ${gvfx} logs guardian`,
           );
         const passed = result.alertError === null && result.heartbeatError === null;
         printResult({ passed, ...result }, formatResult(result, gvfx));

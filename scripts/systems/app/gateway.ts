@@ -14,7 +14,7 @@ export type GatewayTradingState = z.output<typeof stateSchema>;
 
 /**
  * Returns whether a gateway has halted trading, and its number of requests in flight.
- * @throws Unreachable, or Error if the gateway's version is too old to support halting trading
+ * @throws Unreachable, or Error if the response is not a gateway's
  */
 export async function readGatewayTradingState(address: string): Promise<GatewayTradingState> {
   const { text } = await request(`${address}${TRADING_STATE_PATH}`, {
@@ -22,7 +22,7 @@ export async function readGatewayTradingState(address: string): Promise<GatewayT
     responseTimeout: TIMEOUT,
   });
   const state = stateSchema.safeParse(parseJson(text));
-  if (!state.success) throw new Error("the gateway's version does not support trading halts; deploy all stacks");
+  if (!state.success) throw new Error("the gateway returned its trading state in an unknown format");
   return state.data;
 }
 

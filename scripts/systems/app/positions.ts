@@ -11,9 +11,7 @@ import {
   type ReadFailure,
 } from "../../../contracts/positions";
 import { errorMessage } from "../../command/format";
-import { gvfxInvocation } from "../../command/invocation";
 import type { Connection } from "../connection";
-import { UnexpectedResponse } from "../http";
 import { connectToLegacyDatabase } from "../legacy/connect";
 import { createAppApiReader } from "./reader";
 
@@ -46,17 +44,7 @@ const readingSchema: z.ZodType<PositionsReading> = z.discriminatedUnion("hasKey"
 /** Returns the app's and the exchange's open positions. @throws Error if no replica of the app's API answers */
 export async function readPositions(connection: Connection): Promise<PositionsReading> {
   const read = createAppApiReader(connection, "nomad");
-  const answer = await read(POSITIONS_PATH).catch((cause: unknown) => {
-    if (!(cause instanceof UnexpectedResponse && cause.status === 404)) throw cause;
-    const fix = `${gvfxInvocation(connection.env.name)} deploy app`;
-    throw new Error(
-      `the app's API cannot report positions: an earlier version of the platform deployed it. Fix: ${fix}`,
-      {
-        cause,
-      },
-    );
-  });
-  const { data } = readingSchema.safeParse(answer);
+  const { data } = readingSchema.safeParse(await read(POSITIONS_PATH));
   if (!data) throw new Error("the app's API returned the open positions in an unknown format");
   return data;
 }
