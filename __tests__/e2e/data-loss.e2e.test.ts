@@ -3,7 +3,7 @@
  * lab of its own.
  */
 import { setTimeout as pause } from "node:timers/promises";
-import { parsePositiveNumber } from "../../scripts/command/options";
+import { parsePositiveNumber } from "../../lab/commands/options";
 import type { RestoreReport } from "../../scripts/data/restore/actions/report";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { awaitStream } from "./support/backups";

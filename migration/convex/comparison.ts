@@ -14,7 +14,8 @@ import type { ConvexInstance } from "../../scripts/systems/convex/instance";
 import { isTooLargeToQuery } from "./query-limit";
 import { checkStoredFiles } from "./stored-files";
 import { listDifferingFields, parseExportedDocument, type ConvexDocument } from "../../scripts/systems/convex/values";
-import { isIngestionRunClosedByImport, INGESTION_RUNS_TABLE } from "../../scripts/data/convex/runs";
+import { INGESTION_RUNS_TABLE } from "../../scripts/data/convex/runs";
+import { isIngestionRunClosedByImport } from "./closed-runs";
 
 /** Number of oldest, and of newest, documents compared per table. One page is cheap for the backend. */
 const DEFAULT_SAMPLE_SIZE = 100;

@@ -1,5 +1,6 @@
 import { ConvexFake } from "./support/convex-fake";
-import { closeRunningIngestionRuns, isIngestionRunClosedByImport } from "../../../scripts/data/convex/runs";
+import { closeRunningIngestionRuns } from "../../../scripts/data/convex/runs";
+import { isIngestionRunClosedByImport } from "../../../migration/convex/closed-runs";
 
 let fake: ConvexFake;
 beforeEach(async () => (fake = await new ConvexFake().start()));

@@ -8,7 +8,7 @@ import { expectTranscript } from "../../command/support/transcript";
 import { loadEnvironment } from "../../../environments/load";
 import { registerLoadCommand } from "../../../lab/commands/load/command";
 import { Duration } from "../../../contracts/units";
-import { parseRatio } from "../../../scripts/command/options";
+import { parseRatio } from "../../../lab/commands/options";
 import { shouldSendWriteRequest, startLoadTest } from "../../../lab/commands/load/generator";
 import {
   LATE_SEND_THRESHOLD_MS,

@@ -14,7 +14,8 @@ import {
 import { createLabOutageOperations } from "./operations";
 import { createCommandActionFactory } from "../../../scripts/systems/command-context";
 import type { CommandIo } from "../../../scripts/command/io";
-import { parsePositiveNumber, createChoiceListParser } from "../../../scripts/command/options";
+import { createChoiceListParser } from "../options";
+import { parsePositiveNumber } from "../options";
 import { EXIT_CODE } from "../../../scripts/command/exit-codes";
 import { declareModes } from "../../../scripts/command/modes";
 import { requireLab } from "../../environments/require-lab";

@@ -5,7 +5,7 @@
  */
 import type { Value } from "convex/values";
 import type { ConvexInstance } from "../../systems/convex/instance";
-import { listDifferingFields, type ConvexDocument } from "../../systems/convex/values";
+import type { ConvexDocument } from "../../systems/convex/values";
 
 export const INGESTION_RUNS_TABLE = "ingestion_runs";
 /** The error_summary written to each run that the import closes. */
@@ -15,16 +15,8 @@ export const RUN_CLOSED_BY_IMPORT_ERROR_SUMMARY = "closed by data import";
  * five minutes.
  */
 export const ABANDONED_RUN_STATUS = "abandoned";
-/** Fields of an ingestion run that change when it is marked as ended after an import. */
-const CLOSED_FIELDS: ReadonlySet<string> = new Set([
-  "status",
-  "finished_at",
-  "error_count",
-  "error_summary",
-  "updated_at",
-]);
 /** Fields that ingestion_runs:complete sets to null unless they are passed. */
-const OPTIONAL_RUN_FIELDS = ["coverage_pct", "missing_fields_count", "parse_confidence"] as const;
+export const OPTIONAL_RUN_FIELDS = ["coverage_pct", "missing_fields_count", "parse_confidence"] as const;
 
 export interface ClosedIngestionRuns {
   readonly closed: number;
@@ -61,22 +53,6 @@ export async function closeRunningIngestionRuns(instance: ConvexInstance): Promi
     if (done !== null) closed++;
   }
   return { closed, withoutId };
-}
-
-/** Returns whether a run differs from its version in the snapshot only by having been closed after the import. */
-export function isIngestionRunClosedByImport(before: ConvexDocument, now: ConvexDocument): boolean {
-  return (
-    before.status === "running" &&
-    // Earlier releases closed runs with the status "failed".
-    [ABANDONED_RUN_STATUS, "failed"].includes(String(now.status)) &&
-    now.error_summary === RUN_CLOSED_BY_IMPORT_ERROR_SUMMARY &&
-    listDifferingFields(before, now).every(
-      (field) =>
-        CLOSED_FIELDS.has(field) ||
-        ((OPTIONAL_RUN_FIELDS as readonly string[]).includes(field) &&
-          (before[field] ?? null) === (now[field] ?? null)),
-    )
-  );
 }
 
 export function formatClosedRuns({ closed, withoutId }: ClosedIngestionRuns): string {

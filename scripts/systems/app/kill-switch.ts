@@ -18,7 +18,6 @@ import { requireJson } from "../http";
 import type { SqlDatabase } from "../legacy/psql";
 import type { CutoverSide } from "../sides";
 import { sendAppRequest } from "./request";
-import { tradingAgentConfigSchema } from "./trading";
 
 interface KillSwitchWithPendingOrders extends KillSwitch {
   /**
@@ -62,6 +61,11 @@ const ORDER_LIFETIME = Duration.minutes(5);
  */
 const TIMEOUTS = { connectTimeout: Duration.seconds(3), responseTimeout: Duration.seconds(6) };
 
+export const tradingAgentConfigSchema = z.object({
+  id: z.string(),
+  kill_switch: z.boolean(),
+  kill_switch_reason: z.string().nullish(),
+});
 const tradesSchema = z.object({ data: z.array(z.object({ created_at: z.string() })) });
 const readingSchema = z.object({
   enabled: z.boolean(),

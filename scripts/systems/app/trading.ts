@@ -6,7 +6,7 @@ import { Duration } from "../../../contracts/units";
 import { PLACEHOLDER_TRADING_AGENT_CONFIG_ID } from "../../../runtime/guardian/halt-record";
 import { request, UnexpectedResponse, type HttpResponse } from "../http";
 import { parseJson } from "../../command/json";
-
+import { tradingAgentConfigSchema } from "./kill-switch";
 import { sendAppRequest } from "./request";
 
 /**
@@ -18,11 +18,6 @@ const OPEN_TRADE_STATUSES = ["placed", "partial"] as const;
 const PAGE_SIZE = 100;
 
 const agentsSchema = z.array(z.object({ id: z.string() }));
-export const tradingAgentConfigSchema = z.object({
-  id: z.string(),
-  kill_switch: z.boolean(),
-  kill_switch_reason: z.string().nullish(),
-});
 const switchSchema = z.object({ enabled: z.boolean(), reason: z.string().nullish() });
 const reconcileSchema = z.object({ checked: z.number(), errors: z.number() });
 const tradeSchema = z.object({
