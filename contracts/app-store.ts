@@ -2,7 +2,6 @@
  * The two environment variables that make the app store data in the Postgres database at TIMESCALE_URL. Both are on, as
  * in the app's own deployment, unless an environment's `tuning` turns them off.
  */
-import { TABLE_NAME_BY_FEED } from "./markets";
 
 export const POSTGRES_STORAGE_FLAGS = {
   /** Stores market data in Postgres. When off, market data is stored in Convex. */
@@ -28,38 +27,3 @@ export const isEnvFlagEnabled = (value: string | undefined): boolean =>
  */
 export const isStoredInPostgres = (tuning: Readonly<Record<string, string>>, key: PostgresStorageFlag): boolean =>
   isEnvFlagEnabled(tuning[key] ?? "true");
-
-/**
- * For each environment variable in POSTGRES_STORAGE_FLAGS, the Convex tables that the app stops reading when that variable is
- * true. The migration from the legacy host (`gvfx data move`) does not copy their rows to Postgres.
- */
-export const REPLACED_CONVEX_TABLES: Readonly<Record<PostgresStorageFlag, readonly string[]>> = {
-  [POSTGRES_STORAGE_FLAGS.marketData]: Object.values(TABLE_NAME_BY_FEED),
-  // With trading data in Postgres, only the frontend's statistics still read the Convex table `trades`.
-  [POSTGRES_STORAGE_FLAGS.trading]: [
-    "account_risk_policies",
-    "account_risk_state",
-    "agent_configurations",
-    "agent_runs",
-    "agent_versions",
-    "data_gap_events",
-    "data_source_configs",
-    "data_source_status",
-    "dataset_lineage",
-    "dataset_versions",
-    "evaluation_reports",
-    "feature_set_versions",
-    "learning_updates",
-    "market_input_snapshots",
-    "model_artifacts",
-    "ops_alerts",
-    "ops_audit_events",
-    "retry_queue",
-    "risk_limit_sets",
-    "source_policies",
-    "trade_decisions",
-    "trade_executions",
-    "trade_state_events",
-    "trades",
-  ],
-};

@@ -2,7 +2,8 @@
  * Estimates how long a data move halts trading, from the data's size and the best available transfer rates. Performs no
  * I/O.
  */
-import { POSTGRES_STORAGE_FLAGS, REPLACED_CONVEX_TABLES } from "../../contracts/app-store";
+import { POSTGRES_STORAGE_FLAGS } from "../../contracts/app-store";
+import { REPLACED_CONVEX_TABLES } from "./replaced-tables";
 import type { Duration } from "../../contracts/units";
 import {
   TRADING_HALT_OVERHEAD_SECONDS,

@@ -1,5 +1,5 @@
 /** Assesses the risks of a data move: open positions, gaps in market data, and rows that the app ignores. */
-import { REPLACED_CONVEX_TABLES } from "../../contracts/app-store";
+import { REPLACED_CONVEX_TABLES } from "./replaced-tables";
 import { FEED_NAMES, FEED_DEFINITIONS } from "../../contracts/markets";
 import { errorMessage, pluralize } from "../../scripts/command/format";
 import type { LegacyApi, LivePosition } from "../../scripts/systems/app/trading";

@@ -9,15 +9,14 @@
 
 /** Limit on tracked fields, which bounds memory when field names are themselves data. */
 const MAX_TRACKED_FIELDS = 3_000;
-const HASH_TABLE_SLOTS = 8_192;
 
 interface FieldIntAndFloatCounts {
   /** Path of the field, such as "price" or "levels[].size". */
   readonly field: string;
-  readonly int64: number;
+  int64: number;
   /** Number of floats without a fractional part, such as "1.0" or "1e20". */
-  readonly wholeFloats: number;
-  readonly brokenFloats: number;
+  wholeFloats: number;
+  brokenFloats: number;
 }
 
 /**
@@ -28,53 +27,32 @@ export const hasLostFloatDecimalPoints = ({ int64, wholeFloats, brokenFloats }: 
   int64 > 0 && brokenFloats > 0 && wholeFloats === 0;
 
 export class IntAndFloatCounter {
-  private readonly hashes = new Int32Array(HASH_TABLE_SLOTS);
-  private readonly used = new Uint8Array(HASH_TABLE_SLOTS);
-  private readonly counts = [
-    new Float64Array(HASH_TABLE_SLOTS),
-    new Float64Array(HASH_TABLE_SLOTS),
-    new Float64Array(HASH_TABLE_SLOTS),
-  ] as const;
-  private readonly names = new Map<number, string>();
+  private readonly countsByPath = new Map<number, FieldIntAndFloatCounts>();
 
   /**
-   * Counts one int64 value of a document field. The first time that a field is seen, its name is parsed from the line.
+   * Counts one number of a document field. The first time that a field is seen, its name is parsed from the line.
    * @param path hash of the field's path
    * @param at offset of the number in `bytes`, where its line starts at `lineStart`
    */
-  int64(path: number, bytes: Uint8Array, lineStart: number, at: number): void {
-    const slot = this.findOrAddSlot(path, bytes, lineStart, at);
-    if (slot !== -1) this.counts[0][slot]++;
-  }
-
-  countFloat(path: number, whole: boolean, bytes: Uint8Array, lineStart: number, at: number): void {
-    const slot = this.findOrAddSlot(path, bytes, lineStart, at);
-    if (slot !== -1) this.counts[whole ? 1 : 2][slot]++;
+  count(
+    kind: Exclude<keyof FieldIntAndFloatCounts, "field">,
+    path: number,
+    bytes: Uint8Array,
+    lineStart: number,
+    at: number,
+  ): void {
+    let counts = this.countsByPath.get(path);
+    if (counts === undefined) {
+      if (this.countsByPath.size === MAX_TRACKED_FIELDS) return;
+      const field = fieldPathAfterPrefix(Buffer.from(bytes.subarray(lineStart, at)).toString("utf8"));
+      counts = { field, int64: 0, wholeFloats: 0, brokenFloats: 0 };
+      this.countsByPath.set(path, counts);
+    }
+    counts[kind]++;
   }
 
   all(): FieldIntAndFloatCounts[] {
-    return [...this.names].map(([slot, field]) => ({
-      field,
-      int64: this.counts[0][slot],
-      wholeFloats: this.counts[1][slot],
-      brokenFloats: this.counts[2][slot],
-    }));
-  }
-
-  private findOrAddSlot(path: number, bytes: Uint8Array, lineStart: number, at: number): number {
-    let slot = path & (HASH_TABLE_SLOTS - 1);
-    while (this.used[slot] === 1) {
-      if (this.hashes[slot] === path) return slot;
-      slot = (slot + 1) & (HASH_TABLE_SLOTS - 1);
-    }
-    if (this.names.size === MAX_TRACKED_FIELDS) return -1;
-    this.used[slot] = 1;
-    this.hashes[slot] = path;
-    this.names.set(
-      slot,
-      fieldPathAfterPrefix(Buffer.from(bytes.buffer, bytes.byteOffset + lineStart, at - lineStart).toString("utf8")),
-    );
-    return slot;
+    return [...this.countsByPath.values()];
   }
 }
 

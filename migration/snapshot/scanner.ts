@@ -1,7 +1,7 @@
 /**
  * Scans one line of documents.jsonl without building objects. It checks that the line is one JSON object in the
  * notation of `convex export`, locates its `_id`, and classifies each number. JSON.parse cannot distinguish 1 (an
- * int64) from 1.0 (a float), and is too slow for gigabytes.
+ * int64) from 1.0 (a float), and adding a tokenizer to it more than doubles the time of a validation.
  */
 import { isUtf8 } from "node:buffer";
 import { IntAndFloatCounter } from "./number-kinds";
@@ -285,7 +285,7 @@ export class DocumentScanner {
       if (length === 1 && bytes[digits] === ZERO && digits > start)
         return bad("-0 without a decimal point is not a valid int64: a float that a JSON tool rewrote");
       this.at = at;
-      this.numbers.int64(path, bytes, lineStart, start);
+      this.numbers.count("int64", path, bytes, lineStart, start);
       return "int64";
     }
     let whole = false;
@@ -307,7 +307,7 @@ export class DocumentScanner {
       whole = true;
     } else if (length > 308) return bad("a number is larger than any float");
     this.at = at;
-    this.numbers.countFloat(path, whole, bytes, lineStart, start);
+    this.numbers.count(whole ? "wholeFloats" : "brokenFloats", path, bytes, lineStart, start);
     return "float";
   }
 }
