@@ -13,7 +13,7 @@ import type { HeldClaim } from "../../scripts/procedure/claims";
 import type { CutoverSide } from "../../scripts/systems/sides";
 import type { SnapshotValidationReport, TableDiff } from "../snapshot/types";
 import type { LegacyHost } from "../../scripts/systems/legacy/types";
-import type { LegacyApi } from "../../scripts/systems/app/trading";
+import type { LegacyApi } from "../systems/legacy-api";
 
 /** An admin client for legacy's or the platform's Convex. */
 export interface ConvexAdminClient {

@@ -27,7 +27,7 @@ import {
 import type { Clock, DataMoveClients } from "./clients";
 import { CommandInterrupted } from "../../scripts/command/errors";
 import { createTradingHaltAnnouncer } from "./adapters/announce";
-import { createLegacyApiClient } from "../../scripts/systems/app/trading";
+import { createLegacyApiClient } from "../systems/legacy-api";
 import { resolveConvexFunctionsSourceCode } from "./adapters/app-source";
 import { createCachingSnapshotValidator } from "./adapters/snapshot-validator";
 import { createConvexAdminClient } from "./adapters/convex-side";

@@ -5,7 +5,7 @@
 import type { ImportBackupResult } from "../convex/import-backup";
 import type { ChangeLogCheckpoint } from "../convex/write-marker";
 import type { StoredFilesSummary, SnapshotTableSummary } from "../snapshot/types";
-import type { KillSwitchSetting } from "../../scripts/systems/app/trading";
+import type { KillSwitchSetting } from "../systems/legacy-api";
 import type { DatabaseWriterProcess } from "../../scripts/systems/legacy/types";
 import type { TradingHaltEstimate } from "./estimate";
 

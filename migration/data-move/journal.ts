@@ -9,7 +9,7 @@ import type { TradingHalt } from "../../runtime/guardian/halt-record";
 import { isRecord } from "../../scripts/command/json";
 import { JsonLinesFile as Lines } from "../../scripts/procedure/json-lines";
 import { acquireLockFile } from "../../scripts/procedure/lock";
-import type { KillSwitchSetting } from "../../scripts/systems/app/trading";
+import type { KillSwitchSetting } from "../systems/legacy-api";
 
 export interface MoveOptions {
   /** Whether existing data on the platform may be replaced. It is backed up to a file first. */

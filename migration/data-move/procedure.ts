@@ -29,7 +29,7 @@ import { enableKillSwitchAfterUndo, recordTradingHaltAfterUndo } from "./steps/r
 import { requireLegacyConvexUnchanged, requireLegacyOwnsWorkerAndTraffic } from "./steps/safety-checks";
 import { createDataMoveRefusalError, type DataMoveSettings, type DataMoveStep, type DataMoveStepContext } from "./step";
 import type { DataMoveClients } from "./clients";
-import type { KillSwitchSetting } from "../../scripts/systems/app/trading";
+import type { KillSwitchSetting } from "../systems/legacy-api";
 
 export interface MoveRunOptions {
   readonly clients: DataMoveClients;

@@ -2,7 +2,7 @@
 import { REPLACED_CONVEX_TABLES } from "./replaced-tables";
 import { FEED_NAMES, FEED_DEFINITIONS } from "../../contracts/markets";
 import { errorMessage, pluralize } from "../../scripts/command/format";
-import type { LegacyApi, LivePosition } from "../../scripts/systems/app/trading";
+import type { LegacyApi, LivePosition } from "../systems/legacy-api";
 
 /** Maximum number of open positions to list, so that the halt announcement fits the length limits of chat services. */
 const MAX_LISTED_POSITIONS = 10;

@@ -3,7 +3,7 @@ import type { TradingHalt } from "../../runtime/guardian/halt-record";
 import type { JournalEntry } from "./journal";
 import { MOVE_STEPS } from "./plan";
 import type { StepTimestamps } from "./step";
-import type { KillSwitchSetting } from "../../scripts/systems/app/trading";
+import type { KillSwitchSetting } from "../systems/legacy-api";
 
 /**
  * Journal id of the undo step that halts trading. It runs only if the move had already restarted the legacy processes.

@@ -9,7 +9,7 @@ import type { DataMoveSizeAndDurations } from "./estimate";
 import type { DataMoveStepResults } from "./facts";
 import type { MoveOptions } from "./journal";
 import type { DataMoveClients } from "./clients";
-import type { KillSwitchSetting } from "../../scripts/systems/app/trading";
+import type { KillSwitchSetting } from "../systems/legacy-api";
 
 /** An environment's settings for a data move. */
 export interface DataMoveSettings extends Pick<

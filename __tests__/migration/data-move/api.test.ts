@@ -3,7 +3,7 @@ import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { kvPaths } from "../../../contracts/kv";
 import { createTradingHaltAnnouncer } from "../../../migration/data-move/adapters/announce";
-import { createLegacyApiClient, TradingDatabaseUnavailable } from "../../../scripts/systems/app/trading";
+import { createLegacyApiClient, TradingDatabaseUnavailable } from "../../../migration/systems/legacy-api";
 import { createDataMoveConsulClient } from "../../../migration/data-move/adapters/keys";
 import { problem } from "../../command/support/problem";
 

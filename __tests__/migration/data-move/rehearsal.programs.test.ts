@@ -22,7 +22,7 @@ import type { DataMoveSettings } from "../../../migration/data-move/step";
 import { validateImportedDataStep } from "../../../migration/data-move/steps/data";
 import { runPreflight } from "../../../migration/data-move/steps/preflight";
 import type { DataMoveVerdictAndReport, DataMoveClients } from "../../../migration/data-move/clients";
-import { createLegacyApiClient } from "../../../scripts/systems/app/trading";
+import { createLegacyApiClient } from "../../../migration/systems/legacy-api";
 import { resolveConvexFunctionsSourceCode } from "../../../migration/data-move/adapters/app-source";
 import { createCachingSnapshotValidator } from "../../../migration/data-move/adapters/snapshot-validator";
 import { createConvexAdminClient } from "../../../migration/data-move/adapters/convex-side";

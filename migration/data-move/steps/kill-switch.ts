@@ -8,7 +8,7 @@ import {
 import { UserError } from "../../../scripts/command/errors";
 import { createDataMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
 import { findEnabledTimescaleFlags } from "./safety-checks";
-import { TradingDatabaseUnavailable, type KillSwitchSetting } from "../../../scripts/systems/app/trading";
+import { TradingDatabaseUnavailable, type KillSwitchSetting } from "../../systems/legacy-api";
 import { waitForHealthyApi } from "./stop-writers";
 import { waitUntilNoLiveOrderIsOpen } from "./open-orders";
 import { enableKillSwitchAfterUndo, formatDataMoveHaltReason } from "./rewind-halt";

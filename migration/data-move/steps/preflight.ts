@@ -44,7 +44,7 @@ import {
   findEnabledTimescaleFlags,
 } from "./safety-checks";
 import type { DataMoveClients } from "../clients";
-import { TradingDatabaseUnavailable } from "../../../scripts/systems/app/trading";
+import { TradingDatabaseUnavailable } from "../../systems/legacy-api";
 import { buildProcessSearchCommand } from "../../../scripts/systems/legacy/processes";
 import {
   DATABASE_WRITER_ENTRY_FILES,

@@ -13,7 +13,7 @@ import {
   type KillSwitchSetting,
   type LivePosition,
   TradingDatabaseUnavailable,
-} from "../../../../scripts/systems/app/trading";
+} from "../../../../migration/systems/legacy-api";
 import type { DatabaseWriterProcess } from "../../../../scripts/systems/legacy/types";
 import type { SnapshotValidationReport, TableDiff } from "../../../../migration/snapshot/types";
 import { Duration, Size } from "../../../../contracts/units";

@@ -1,7 +1,7 @@
 /** The data that ClientsDouble holds, and its value before a move. */
 import type { TradingHalt } from "../../../../runtime/guardian/halt-record";
 import type { DataMoveVerdictAndReport } from "../../../../migration/data-move/clients";
-import type { KillSwitchSetting } from "../../../../scripts/systems/app/trading";
+import type { KillSwitchSetting } from "../../../../migration/systems/legacy-api";
 import type { DatabaseWriterProcess } from "../../../../scripts/systems/legacy/types";
 
 export type Rows = Record<string, string[]>;

@@ -1,13 +1,13 @@
 /** Client for the app's trading controls on the legacy host. */
 import { z } from "zod";
-import { LONGEST_REQUEST_DURATION } from "../../../contracts/http";
-import { ProblemError } from "../../../contracts/problem";
-import { Duration } from "../../../contracts/units";
-import { PLACEHOLDER_TRADING_AGENT_CONFIG_ID } from "../../../runtime/guardian/halt-record";
-import { request, UnexpectedResponse, type HttpResponse } from "../http";
-import { parseJson } from "../../command/json";
-import { tradingAgentConfigSchema } from "./kill-switch";
-import { sendAppRequest } from "./request";
+import { LONGEST_REQUEST_DURATION } from "../../contracts/http";
+import { ProblemError } from "../../contracts/problem";
+import { Duration } from "../../contracts/units";
+import { PLACEHOLDER_TRADING_AGENT_CONFIG_ID } from "../../runtime/guardian/halt-record";
+import { request, UnexpectedResponse, type HttpResponse } from "../../scripts/systems/http";
+import { parseJson } from "../../scripts/command/json";
+import { tradingAgentConfigSchema } from "../../scripts/systems/app/kill-switch";
+import { sendAppRequest } from "../../scripts/systems/app/request";
 
 /**
  * Timeout of legacy API requests, well above the 4 s (OPS_READ_TIMEOUT_MS) that the app may take to read its database.
