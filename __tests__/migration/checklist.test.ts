@@ -16,11 +16,11 @@ import { listStateFiles } from "../../scripts/keys/kit/files";
 import { ConsulCluster } from "../../scripts/systems/consul/cluster";
 import { put, stateText } from "../keys/kit/support/fixture";
 import { createProgram } from "../../scripts/registry";
-import { loadEnvironmentIfMigrating } from "../../migration/hooks";
 import { CHECKLIST, type MigrationMilestone } from "../../migration/checklist/steps";
 import { CHECKLIST_PAGE, readChecklist } from "../build/docs/support/checklist-page";
 import { colocated } from "../environments/support/colocated";
 import { withRealMachines } from "../environments/support/real-machines";
+import { loadEnvironmentIfMigrating } from "../../migration/add-on/hooks";
 
 const env = parseEnvironment("production", withRealMachines(colocated));
 const progress = (milestones: MigrationMilestone[], passed: string[] = []) => ({

@@ -59,6 +59,7 @@ import { pullImages } from "../deploy/images/pull";
 import { checkWorkerStable, WORKER_STABLE_CHECK_ID } from "./worker-checks";
 import type { ReleaseOperations } from "./operations";
 import { runDetectingSuspendOrDisconnect } from "../procedure/observe";
+import { isSandboxStack } from "../../environments/sandbox";
 
 /** How long error rates are measured before a release. Long enough for 16 test requests per service. */
 const BASELINE_DURATION = Duration.seconds(15);
@@ -154,7 +155,9 @@ export function createReleaseOperations(context: CommandContext, options: Platfo
       if (renewal) write(renewal);
       await refuseUnfinishedDataWork();
       await new ConvexInstance(convex).tables();
-      const before = listPrerequisites((await synthesizeCached(env)).stacks, "app").filter((stack) => stack !== "lab");
+      const before = listPrerequisites((await synthesizeCached(env)).stacks, "app").filter(
+        (stack) => !isSandboxStack(stack),
+      );
       const { refused } = await checkStackDependencies(env, before, terraform);
       if (refused.length > 0) throw new Error(`${refused.join("; ")}\nNothing was changed.\nFix: ${gvfx} deploy`);
     },

@@ -55,4 +55,3 @@ export function formatEndpoints(
 ): string {
   return selectAccess(env).formatEndpoints(env, options, variables);
 }
-export { isDisposableEnvironment }; // TEMPORARY: import it from environments/sandbox

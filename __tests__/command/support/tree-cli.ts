@@ -16,7 +16,6 @@ import { loadEnvironment } from "../../../environments/load";
 import { HcpDouble } from "../../../lab/doubles/hcp/server";
 import { declareModes, DryRunOption } from "../../../scripts/command/modes";
 import { RESTORED_VOLUMES } from "../../../scripts/data/restore/types";
-import { addMigrationHooks } from "../../../migration/hooks";
 import { createProgram } from "../../../scripts/registry";
 import { createCommandActionFactory } from "../../../scripts/systems/command-context";
 import { request } from "../../../scripts/systems/http";
@@ -25,6 +24,7 @@ import { ConsulKvDouble } from "../../consul/support/kv-double";
 import { withRealMachines } from "../../environments/support/real-machines";
 import { double, KEYS, type Answer, type Request } from "../../guardian/support/doubles";
 import { pinned } from "../../jobs/support/example-environment";
+import { addHooks } from "../../../migration/add-on/hooks";
 
 export interface TreeRun {
   readonly lines: readonly (readonly string[])[];
@@ -197,7 +197,7 @@ async function main(run: TreeRun, output: string): Promise<void> {
     process.env.RUNS_SCRIPTS = line.startsWith("data restore") ? "yes" : "";
     const load = () => loadEnvironment(process.env.GVFX_ENV);
     const program = plant(createProgram(load));
-    addMigrationHooks(program, load);
+    addHooks(program, load);
     addHookToListPausedTradingRuns(program, load);
     [said, process.exitCode] = ["", 0];
     put("calls", "");

@@ -170,5 +170,4 @@ Works over SSH on the nodes, and needs neither Nomad nor Consul except with --in
 const CREDENTIALS_HELP = `
 Reads the backup key from the secret store with NOMAD_TOKEN (the operator's) or, with Vault, VAULT_TOKEN and
 VAULT_CACERT. If the store is down, export BACKUP_KEY, MINIO_ROOT_USER and MINIO_ROOT_PASSWORD
-(for s3 also BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY). An in-place restore needs NOMAD_TOKEN and NOMAD_CACERT.
-The lab needs no credentials.`;
+(for s3 also BACKUP_S3_KEY_ID and BACKUP_S3_SECRET_KEY). An in-place restore needs NOMAD_TOKEN and NOMAD_CACERT.`;
