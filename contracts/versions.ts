@@ -3,6 +3,8 @@
  * Defaults and tests derive from this file. A Dockerfile or a workflow cannot import it, so a test compares
  * their copies with it.
  */
+import type { SemVer } from "semver";
+import coerce from "semver/functions/coerce.js";
 
 /** Versions that the platform is tested with. Each is the default of its field in the environment's `versions`. */
 export const PINNED_VERSIONS = {
@@ -71,16 +73,12 @@ export function describeUntrustedVersion(program: PinnedProgram, version: string
  * suffixes.
  */
 export function compareVersions(a: string, b: string): number {
-  const [left, right] = [a, b].map(parseVersion);
-  for (let i = 0; i < 3; i++) {
-    const difference = (left[i] ?? 0) - (right[i] ?? 0);
-    if (difference !== 0) return difference;
-  }
-  return 0;
+  return parseVersion(a).compare(parseVersion(b));
 }
 
-function parseVersion(version: string): number[] {
-  return (version.match(/\d+/g) ?? []).slice(0, 3).map(Number);
+/** Also reads "v1.11" and Docker's "20.10.05". Text without a number counts as older than every release. */
+function parseVersion(version: string): SemVer {
+  return coerce(version, { loose: true }) ?? coerce("0")!;
 }
 
 /**
@@ -101,7 +99,7 @@ const LINES_BEFORE_V2: Readonly<Record<AgentProgram, number>> = { nomad: 12, con
 const LINES_PER_UNKNOWN_MAJOR = 100;
 
 function lineNumber(program: AgentProgram, version: string): number {
-  const [major, minor] = parseVersion(version);
+  const { major, minor } = parseVersion(version);
   return major === 1 ? minor : LINES_BEFORE_V2[program] + (major - 2) * LINES_PER_UNKNOWN_MAJOR + minor;
 }
 
@@ -112,7 +110,7 @@ export function countLinesBetween(program: AgentProgram, from: string, to: strin
 
 /** Returns the oldest version that upgrades to `version` in one step. */
 export function oldestUpgradableVersion(program: AgentProgram, version: string): string {
-  const [major, minor] = parseVersion(version);
+  const { major, minor } = parseVersion(version);
   const line = minor - MAX_LINES_PER_UPGRADE;
   return major === 2 && line < 0 ? `1.${LINES_BEFORE_V2[program] + line}.0` : `${major}.${Math.max(line, 0)}.0`;
 }

@@ -3,10 +3,10 @@
  * Synth and `init` check this, but loading does not: a halt, a kit's restore and `secrets put` work with such a file.
  */
 import { isIPv4 } from "node:net";
+import { isTailnetAddress } from "../contracts/ip-range";
 import { ProblemError } from "../contracts/problem";
 import { containsUrlWithCredential, looksGenerated } from "../contracts/url-credentials";
 import { collectStrings } from "./placeholders";
-import { isTailnetAddress } from "./schema/fields";
 import { valueAtFieldPath } from "./schema/paths";
 
 /** The placeholder that files inherit from the example of earlier releases. */

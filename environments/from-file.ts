@@ -1,7 +1,7 @@
 /** Loads an environment from a file at any path. */
-import { readFileSync, statSync } from "node:fs";
+import { statSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
-import { decodeTextBytes } from "../contracts/text-file";
+import { readText } from "../contracts/text-file";
 import { compileSources, runModuleScript, SourceError, createModuleScript } from "./compile.cjs";
 import { SOURCE_ROOT } from "./source-root";
 import type { Environment } from "./schema";
@@ -36,7 +36,7 @@ export function readEnvironmentFile(file: string): unknown {
         `GVFX_ENV contains "/" or ".", so it is treated as the path of an environment file.\n` +
         `Fix: set GVFX_ENV to the path of a .ts, .js or .json file, or to an environment name without "/" or "."`,
     );
-  return runEnvironmentSource(file, decodeTextBytes(readFileSync(file)));
+  return runEnvironmentSource(file, readText(file));
 }
 
 /** Like {@link readEnvironmentFile}, for the text of a file that need not exist yet. */

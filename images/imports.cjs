@@ -1,14 +1,28 @@
-/** Finds a JavaScript or TypeScript file's imports as text, so it misses names that are computed. */
+/** Finds a JavaScript or TypeScript file's imports, except those whose names are computed. */
 
-/** White space or a comment, which may stand between any two tokens. */
-const GAP = String.raw`\s|/\*(?:[^*]|\*(?!/))*\*/|//.*\n`;
-const STATEMENT = String.raw`(?:^|;)(?:${GAP})*(?:import|export)\b(?!\s+type\s)(?:(?:[\w{},*$]|${GAP})*\bfrom)?`;
-const IMPORT = new RegExp(String.raw`(?:${STATEMENT}|\b(?:import|require)\()(?:${GAP})*["']([^"'\n]+)["']`, "gm");
-const COMMENT = /^\s*\/\*[^]*?\*\/|(?<!\S)\/\/.*/gm;
-
-/** @param {string} text @returns {string[]} the modules that it loads at run time */
-function listImports(text) {
-  return [...text.replace(COMMENT, "").matchAll(IMPORT)].map(([, name]) => name);
+/**
+ * @param {string} text
+ * @param {string} file its extension selects the syntax
+ * @returns {string[]} the modules that it loads at run time; none if it has a syntax error, because it cannot load
+ */
+function listImports(text, file) {
+  try {
+    const { metafile } = require("esbuild").buildSync({
+      stdin: { contents: text, loader: /\.[cm]?ts$/.test(file) ? "ts" : "tsx" },
+      bundle: true,
+      external: ["*"],
+      format: "esm",
+      // Keep the imports whose names are unused.
+      tsconfigRaw: { compilerOptions: { verbatimModuleSyntax: true } },
+      metafile: true,
+      write: false,
+      logLevel: "silent",
+    });
+    return metafile.inputs["<stdin>"].imports.map(({ path }) => path).filter((path) => path !== "<runtime>");
+  } catch (error) {
+    if (Array.isArray(error.errors)) return [];
+    throw error;
+  }
 }
 
 module.exports = { listImports };

@@ -26,7 +26,7 @@ function findUnsupportedInputs(source, paths, git) {
       return isInside ? [] : `${file} links to ${target}, which the image lacks. Fix: commit a copy instead`;
     }
     if (/^((backend|frontend|packages\/[^/]+)\/)?package\.json$/.test(file)) return checkManifest(source, file);
-    return (PROGRAM.test(file) ? listImports(read(file)) : [])
+    return (PROGRAM.test(file) ? listImports(read(file), file) : [])
       .filter((name) => name.startsWith("."))
       .flatMap((name) => SUFFIXES.map((suffix) => join(dirname(file), name) + suffix).find((it) => modes.has(it)) ?? [])
       .filter((target) => !isCopied(target))

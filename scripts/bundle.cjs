@@ -1,17 +1,9 @@
 "use strict";
 // Runs a TypeScript entry point as a single cached bundle, which is rebuilt whenever any of its inputs changes.
 const { createHash } = require("node:crypto");
-const {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} = require("node:fs");
+const { existsSync, readdirSync, readFileSync, rmSync, statSync } = require("node:fs");
 const { basename, dirname, join, resolve } = require("node:path");
+const { writeCacheFile } = require("../contracts/cache-file.cjs");
 const { compileSources, createModuleScript, runModuleScript } = require("../environments/compile.cjs");
 
 const root = resolve(__dirname, "..");
@@ -187,21 +179,6 @@ function freshBundle(entry, external = []) {
   writeCacheFile(file, text);
   writeRecord({ entry, sources, packageFiles, packages: wasEdited ? "outdated" : packages, bundle: hash, location });
   return { file, text, hash, sources };
-}
-
-/**
- * Writes a cache file atomically, so that a concurrent run never reads a partial file. Write errors are ignored: the
- * next run regenerates the content.
- */
-function writeCacheFile(path, content) {
-  const temporaryPath = `${path}.${process.pid}`;
-  try {
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(temporaryPath, content);
-    renameSync(temporaryPath, path);
-  } catch {
-    rmSync(temporaryPath, { force: true });
-  }
 }
 
 /**

@@ -1,9 +1,10 @@
 "use strict";
 // Builds and caches the esbuild bundles of the programs in runtime/. This file is CommonJS, so that plain Node scripts
 // can use it too.
-const { createHash, randomUUID } = require("node:crypto");
-const { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } = require("node:fs");
+const { createHash } = require("node:crypto");
+const { readdirSync, readFileSync } = require("node:fs");
 const { dirname, extname, join, relative } = require("node:path");
+const { writeCacheFile } = require("../../contracts/cache-file.cjs");
 const { compileRuntimeSource } = require("./runtime-compile.cjs");
 
 /** Each bundle's entry point and output file, relative to runtime/. */
@@ -48,8 +49,8 @@ function loadBundle(root, name) {
     // A missing or damaged file is a cache miss.
   }
   const { text, dependencies } = build(root, entry);
-  if (!tryWrite(file, text)) return { text };
-  tryWrite(recordFile, JSON.stringify({ dependencies, checksum: checksum(text, dependencies) }));
+  if (!writeCacheFile(file, text)) return { text };
+  writeCacheFile(recordFile, JSON.stringify({ dependencies, checksum: checksum(text, dependencies) }));
   return { text, file };
 }
 
@@ -97,24 +98,6 @@ function build(root, entry) {
       "environments/compile.cjs",
     ],
   };
-}
-
-/**
- * Writes a file atomically, so that a concurrent process never reads half of it. Returns false if the write fails.
- * @param {string} path
- * @param {string} text
- */
-function tryWrite(path, text) {
-  const temporary = `${path}.${randomUUID()}.tmp`;
-  try {
-    mkdirSync(dirname(path), { recursive: true });
-    writeFileSync(temporary, text);
-    renameSync(temporary, path);
-    return true;
-  } catch {
-    if (existsSync(temporary)) rmSync(temporary);
-    return false;
-  }
 }
 
 module.exports = { BUNDLES, bundleFile, loadBundle };

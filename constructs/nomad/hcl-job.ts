@@ -19,7 +19,7 @@ import {
 } from "../guardrails/rule";
 import type { ApiJob } from "./api";
 import { findEnvironment, recordWaiversOf } from "./environment-jobs";
-import { evaluateJobs, parseHcl, readText, type Report } from "./hcl-syntax";
+import { evaluateJobs, parseHcl, readOrReport, type Report } from "./hcl-syntax";
 import { convertHclJobs } from "./hcl-to-api";
 import { computeDeployTimeout, declareJobResource } from "./job";
 import { NODE_TAILNET_ADDRESS, onAppNodes } from "./placement";
@@ -68,7 +68,7 @@ function readJob({ file, hcl, variables = {} }: HclJobProps, report: Report): Un
       "it refers to a Terraform value, which the guardrails cannot check. " +
         "Fix: write the value to the Nomad variable nomad/jobs/ID, and read that in a template",
     );
-  const text = hcl ?? readText(file!, report);
+  const text = hcl ?? readOrReport(file!, report);
   const tree = text === undefined ? undefined : parseHcl(text, file ?? "hcl", report);
   if (!tree) return undefined;
   const jobs = convertHclJobs(evaluateJobs(tree, { variables, folder: dirname(file ?? ".") }, report), report);

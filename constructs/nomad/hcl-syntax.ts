@@ -1,7 +1,7 @@
 /** Parses the text of a Nomad job file, and evaluates the parts of HCL that need no Nomad. */
 import { spawnSync } from "node:child_process";
-import { readFileSync } from "node:fs";
 import { resolve } from "node:path";
+import { readText } from "../../contracts/text-file";
 import { isNonArrayObject } from "../../environments/schema/paths";
 
 /** The body of an HCL block. A nested block is a list of bodies, below one object for each of its labels. */
@@ -57,7 +57,7 @@ export function evaluateJobs(tree: HclBody, { variables, folder }: EvaluationOpt
 
   const evaluateExpression = (expression: string, within: readonly string[]): unknown => {
     const file = /^file\("([^"$\\]+)"\)$/.exec(expression)?.[1];
-    if (file) return readText(resolve(folder, file), report) ?? "";
+    if (file) return readOrReport(resolve(folder, file), report) ?? "";
     if (given.has(expression)) return given.get(expression);
     if (/^(var|local)\.[\w-]+$/.test(expression)) {
       const value = within.includes(expression) ? undefined : declared.get(expression);
@@ -93,9 +93,9 @@ export function evaluateJobs(tree: HclBody, { variables, folder }: EvaluationOpt
 }
 
 /** Returns a file's text, or reports that it cannot be read. */
-export function readText(path: string, report: Report): string | undefined {
+export function readOrReport(path: string, report: Report): string | undefined {
   try {
-    return readFileSync(path, "utf8").replace(/^\ufeff/, "");
+    return readText(path);
   } catch (error) {
     report(`${path} cannot be read (${(error as NodeJS.ErrnoException).code}). Fix: create it, or correct its path`);
     return undefined;

@@ -1,5 +1,6 @@
 /** Building blocks of the environment schema. Each field has an example value, which is shown in its error messages. */
 import * as z from "zod";
+import { isTailnetAddress } from "../../contracts/ip-range";
 import { Duration, port, Size } from "../../contracts/units";
 
 // An environment is parsed once: compiling a parser for each object costs more than it saves.
@@ -84,15 +85,6 @@ export const consulDatacenter = (example: string): z.ZodString =>
       .regex(/^[a-z0-9_-]+$/, "must be a name of letters, digits, dashes and underscores"),
     example,
   );
-
-/**
- * Returns whether an address is in the tailnet range, 100.64.0.0/10.
- * @param address IPv4, with or without a prefix length
- */
-export function isTailnetAddress(address: string): boolean {
-  const [a, b] = address.split(".").map(Number);
-  return a === 100 && b >= 64 && b <= 127;
-}
 
 /** Returns the schema of an IPv4 address in the tailnet range, 100.64.0.0/10 (RFC 6598). */
 export const tailnetAddress = (example: string) =>

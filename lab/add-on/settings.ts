@@ -1,7 +1,7 @@
 /** Adds the section `lab` to the environment's schema, with its rules. */
+import { isTailnetAddress } from "../../contracts/ip-range";
 import type { Sandbox } from "../../environments/sandbox";
 import type { Environment } from "../../environments/schema";
-import { isTailnetAddress } from "../../environments/schema/fields";
 import type { ValidationFinding } from "../../environments/schema/finding";
 import { labSchema } from "../environments/schema";
 

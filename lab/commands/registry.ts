@@ -2,6 +2,7 @@
  * Copies the platform's images to the lab's registry, pins the digests that it reports, and has both nodes pull them.
  */
 import { setTimeout as sleep } from "node:timers/promises";
+import pRetry from "p-retry";
 import {
   imageReference,
   IMAGE_ROLES,
@@ -21,7 +22,6 @@ import { selectImageTagToPin } from "../../scripts/deploy/first-deploy/pin-image
 import { pushWithRetries } from "../../scripts/deploy/images/push";
 import { DockerClient, DockerError } from "../../scripts/systems/docker";
 import { hasManifest, isRegistryUp } from "../../scripts/systems/registry";
-import { retry } from "../../runtime/shared/retry";
 import { LOCALLY_BUILT_APP_IMAGE_TAG } from "./app-source";
 import type { Lab } from "../environments/schema";
 import { listServiceImages, type ServiceImage } from "../../environments/service-images";
@@ -278,10 +278,11 @@ class NodeImagePuller {
 
   /** Waits until the Docker daemon responds, then records which images it has. */
   async ready(): Promise<void> {
-    await retry(() => this.engine.text(["info"]), {
-      attempts: MAX_READINESS_POLLS + 1,
-      retryIf: (error) => error instanceof DockerError,
-      pauseMs: READINESS_POLL_INTERVAL_MS,
+    await pRetry(() => this.engine.text(["info"]), {
+      retries: MAX_READINESS_POLLS,
+      shouldRetry: ({ error }) => error instanceof DockerError,
+      minTimeout: READINESS_POLL_INTERVAL_MS,
+      factor: 1,
     }).catch((cause: unknown) => {
       throw new Error(
         `the Docker daemon on ${this.node} does not respond, so the node cannot run tasks.\nFix: check its log: npm run gvfx -- lab logs ${this.node} --unit docker`,

@@ -2,6 +2,7 @@
  * Compares the stored files of a running Convex with a snapshot: finds missing and extra files, and downloads and
  * hashes each one.
  */
+import pMap from "p-map";
 import { silentProgress, type ProgressReporter } from "../../scripts/command/progress";
 import type { SnapshotProblem, SnapshotReader } from "../snapshot/types";
 import type { StoredFileLookup, DownloadedFileDigest } from "./artifacts";
@@ -75,35 +76,32 @@ export async function checkStoredFiles(
   const fetched = new Map<string, DownloadedFileDigest>();
   const internalIds = new Map<string, string>();
   let [whole, bytes] = [0, 0];
-  const queue = [...present.values()];
-  const worker = async (): Promise<void> => {
-    for (let file = queue.pop(); file; file = queue.pop()) {
-      signal?.throwIfAborted();
-      const internalId = await resolveInternalId(instance, file, expected.get(file.id));
-      const content = internalId === undefined ? undefined : await instance.hashFile(internalId);
-      step.advance(file.size);
-      if (!content) {
-        findings.add(
-          "lost",
-          file.id,
-          "its row exists, but its content cannot be fetched from " +
-            `${side}${internalId === undefined ? ": the backend reports no URL for it" : ` (${storedFileUrlPath(internalId)} answers 404 or 500)`}`,
-        );
-        continue;
-      }
-      fetched.set(file.id, content);
-      internalIds.set(internalId!, file.id);
-      if (content.sha256 !== file.sha256 || content.size !== file.size)
-        findings.add(
-          "content",
-          file.id,
-          `its bytes at ${side} have sha256 ${content.sha256} and ${content.size} bytes, its row says ${file.sha256} and ${file.size}`,
-        );
-      else [whole, bytes] = [whole + 1, bytes + content.size];
+  const check = async (file: StoredFile): Promise<void> => {
+    signal?.throwIfAborted();
+    const internalId = await resolveInternalId(instance, file, expected.get(file.id));
+    const content = internalId === undefined ? undefined : await instance.hashFile(internalId);
+    step.advance(file.size);
+    if (!content) {
+      findings.add(
+        "lost",
+        file.id,
+        "its row exists, but its content cannot be fetched from " +
+          `${side}${internalId === undefined ? ": the backend reports no URL for it" : ` (${storedFileUrlPath(internalId)} answers 404 or 500)`}`,
+      );
+      return;
     }
+    fetched.set(file.id, content);
+    internalIds.set(internalId!, file.id);
+    if (content.sha256 !== file.sha256 || content.size !== file.size)
+      findings.add(
+        "content",
+        file.id,
+        `its bytes at ${side} have sha256 ${content.sha256} and ${content.size} bytes, its row says ${file.sha256} and ${file.size}`,
+      );
+    else [whole, bytes] = [whole + 1, bytes + content.size];
   };
   try {
-    await Promise.all(Array.from({ length: CONCURRENCY }, worker));
+    await pMap(present.values(), check, { concurrency: CONCURRENCY });
   } catch (error) {
     step.failed("see below");
     throw error;

@@ -2,17 +2,17 @@
  * Edits values in env files, preserving comments, line order, line endings and the encoding. File contents are passed
  * as Latin-1 strings (one character per byte), as `LegacyHost.readFile` returns them.
  */
-import { detectEncoding } from "../../contracts/text-file";
+import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
 import { quoteShellWord } from "../../contracts/shell";
 import { parseDotenv } from "../../scripts/systems/dotenv";
 
 /** Rewrites the text of each assignment of `key` in an env file with `edit`. An assignment may span several lines. */
 function editAssignments(file: string, key: string, edit: (source: string) => string): string {
   const bytes = Buffer.from(file, "latin1");
-  const detected = bytes.length % 2 === 0 ? detectEncoding(bytes) : "utf-8";
+  const marked = (bytes.length % 2 === 0 && getBOMEncoding(bytes)) || "utf-8";
   // Decode UTF-8 files as Latin-1, which preserves bytes that are not valid UTF-8.
-  const encoding = detected === "utf-8" ? "latin1" : "utf16le";
-  const order = (buffer: Buffer): Buffer => (detected === "utf-16be" ? buffer.swap16() : buffer);
+  const encoding = marked === "utf-8" ? "latin1" : "utf16le";
+  const order = (buffer: Buffer): Buffer => (marked === "utf-16be" ? buffer.swap16() : buffer);
   const [, byteOrderMark, text] = /^(\xEF\xBB\xBF|\uFEFF|)(.*)$/s.exec(order(bytes).toString(encoding))!;
   const linesAndEndings = text.split(/(\r\n|\r|\n)/);
   for (const { lines } of parseDotenv(text).assignments.filter((assignment) => assignment.key === key)) {

@@ -3,11 +3,11 @@
  * started earlier.
  */
 import { setTimeout as wait } from "node:timers/promises";
+import pRetry from "p-retry";
 import { Duration } from "../../contracts/units";
 import { silentProgress } from "../../scripts/command/progress";
 import { quoteServerText } from "../../scripts/command/plain-text";
 import { Unreachable } from "../../scripts/systems/http";
-import { retry } from "../../runtime/shared/retry";
 import type { ConvexCli } from "../../scripts/systems/convex/cli";
 import { ConvexFailure } from "../../scripts/systems/convex/api";
 import type { ConvexInstance, ImportStatus } from "../../scripts/systems/convex/instance";
@@ -195,11 +195,17 @@ async function pollStatus(
   importId: string,
   log: ImportOptions["log"],
 ): Promise<ImportStatus | undefined> {
-  return retry(() => instance.importStatus(importId), {
-    attempts: MAX_POLL_TIMEOUTS,
-    retryIf: (error) => error instanceof Unreachable && error.reason === "timeout" && error.maybeReceived,
-    onRetry: (_, attempt) =>
-      log?.(`Convex is busy with the import, and did not respond (${attempt} of ${MAX_POLL_TIMEOUTS} attempts)`),
+  return pRetry(() => instance.importStatus(importId), {
+    retries: MAX_POLL_TIMEOUTS - 1,
+    minTimeout: 0,
+    shouldRetry({ error, attemptNumber }) {
+      const isBusy = error instanceof Unreachable && error.reason === "timeout" && error.maybeReceived;
+      if (isBusy)
+        log?.(
+          `Convex is busy with the import, and did not respond (${attemptNumber} of ${MAX_POLL_TIMEOUTS} attempts)`,
+        );
+      return isBusy;
+    },
   });
 }
 

@@ -3,11 +3,11 @@ import { existsSync } from "node:fs";
 import { appendFile, mkdir, open, readFile, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { z } from "zod";
+import pRetry from "p-retry";
 import { ProblemError } from "../../contracts/problem";
 import { Duration } from "../../contracts/units";
 import { Unreachable } from "../../scripts/systems/http";
 import { silentProgress, type ProgressReporter } from "../../scripts/command/progress";
-import { retry } from "../../runtime/shared/retry";
 import { ConvexFailure } from "../../scripts/systems/convex/api";
 import type { ConvexInstance } from "../../scripts/systems/convex/instance";
 
@@ -211,9 +211,11 @@ async function retryPartUpload<T>(
   const deadline = Date.now() + retryLimit.milliseconds;
   const isTransient = (error: Error): boolean =>
     error instanceof Unreachable || (error instanceof ConvexFailure && error.isTransient);
-  return retry(work, {
-    retryIf: (error) => isTransient(error) && Date.now() < deadline,
-    pauseMs: retryEvery.milliseconds,
+  return pRetry(work, {
+    retries: Infinity,
+    shouldRetry: ({ error }) => isTransient(error) && Date.now() < deadline,
+    minTimeout: retryEvery.milliseconds,
+    factor: 1,
     signal,
   });
 }

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { Transform, Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
+import pRetry from "p-retry";
 import { describeError } from "../shared/errors";
-import { retry } from "../shared/retry";
 
 /**
  * Idle timeout of a snapshot request. A server builds the complete snapshot before it sends the first byte, which takes
@@ -64,10 +64,12 @@ export async function takeClusterSnapshots(
     const file = join(folder, `${source.name}.snap`);
     try {
       if (source.configurationError) throw new Error(source.configurationError);
-      cluster[source.name] = await retry(() => downloadSnapshot(source, file), {
-        attempts: 3,
-        pauseMs: (attempt) => attempt * pauseMs,
-        onRetry: (error) => log(`the snapshot of ${source.title} is requested again: ${describeError(error)}`),
+      cluster[source.name] = await pRetry(() => downloadSnapshot(source, file), {
+        retries: 2,
+        minTimeout: pauseMs,
+        onFailedAttempt({ error, retriesLeft }) {
+          if (retriesLeft > 0) log(`the snapshot of ${source.title} is requested again: ${describeError(error)}`);
+        },
       });
       log(`snapshot of ${source.title}: ${(cluster[source.name] as { bytes: number }).bytes} bytes`);
     } catch (error) {

@@ -8,7 +8,8 @@ import { createWriteStream, mkdirSync, rmSync, statfsSync, writeFileSync, append
 import { dirname, join } from "node:path";
 import { Transform } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { retry } from "../shared/retry";
+import pMap from "p-map";
+import pRetry from "p-retry";
 import { formatBytes } from "../shared/format";
 import type { S3Client, ListedObjectVersion } from "./s3";
 
@@ -103,15 +104,18 @@ export async function copyObjects(
         batch.reduce((bytes, { version }) => bytes + version.size, 0),
         reserveBytes,
       );
-      const lines = await mapConcurrently(batch, async ({ version, deleted }): Promise<ObjectInventoryLine> => {
-        const { sha256, contentType } = await retry(
+      const download = async ({ version, deleted }: SelectedVersion): Promise<ObjectInventoryLine> => {
+        const { sha256, contentType } = await pRetry(
           () => downloadObject(s3, bucket, version, join(folder, bucket, version.key)),
           {
-            attempts: MAX_ATTEMPTS,
-            // Do not retry a 4xx response, which would only recur.
-            retryIf: ({ status = 500 }: Error & { status?: number }) => status >= 500,
-            pauseMs: (attempt) => pauseMs * 2 ** (attempt - 1),
-            onRetry: ({ message }) => log(`${bucket}/${version.key}: ${message}; retrying`),
+            retries: MAX_ATTEMPTS - 1,
+            minTimeout: pauseMs,
+            shouldRetry({ error }) {
+              // Do not retry a 4xx response, which would only recur.
+              if (((error as { status?: number }).status ?? 500) < 500) return false;
+              log(`${bucket}/${version.key}: ${error.message}; retrying`);
+              return true;
+            },
           },
         );
         return {
@@ -122,7 +126,8 @@ export async function copyObjects(
           ...(contentType ? { contentType } : {}),
           ...(deleted ? { deleted: true } : {}),
         };
-      });
+      };
+      const lines = await pMap(batch, download, { concurrency: CONCURRENCY });
       for (const line of lines) {
         count.objects += 1;
         count.bytes += line.size;
@@ -190,25 +195,4 @@ async function downloadObject(
     throw new Error(`MinIO listed the object's size as ${version.size} bytes, but sent ${size} bytes`);
   const contentType = response.headers["content-type"];
   return { sha256: hash.digest("hex"), contentType };
-}
-
-/** Maps `items` with at most CONCURRENCY calls of `work` in progress. Results are in the order of `items`. */
-async function mapConcurrently<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
-  const results: R[] = new Array(items.length);
-  let next = 0;
-  let failed = false;
-  await Promise.all(
-    Array.from({ length: Math.min(CONCURRENCY, items.length) }, async () => {
-      while (next < items.length && !failed) {
-        const at = next++;
-        try {
-          results[at] = await work(items[at]);
-        } catch (error) {
-          failed = true;
-          throw error;
-        }
-      }
-    }),
-  );
-  return results;
 }

@@ -2,10 +2,10 @@
  * Publishes the outcome of a backup run or a test restore (rehearsal) in a Nomad variable, which the guardian
  * (monitoring job) reads to send alerts.
  */
+import pRetry from "p-retry";
 import { sendAlert } from "../shared/alert-destination";
 import type { AlertSecrets } from "../shared/alert-formats";
 import { describeError } from "../shared/errors";
-import { retry } from "../shared/retry";
 import { NomadClient, type NomadConnection } from "../shared/nomad";
 import type { BackupStepContext, BackupSettings } from "./run";
 
@@ -39,9 +39,9 @@ export async function publishBackupRunOutcome<Outcome extends RunOutcome>(
 ): Promise<{ before: BackupStatusVariableItems; after: Outcome }> {
   const { environment, namespace, alerts, statusVariable } = settings;
   const nomad = new NomadClient(connection, namespace);
-  const retries = { attempts: MAX_ATTEMPTS, pauseMs: (attempt: number) => attempt * pauseMs };
+  const retries = { retries: MAX_ATTEMPTS - 1, minTimeout: pauseMs, maxTimeout: 4 * pauseMs };
   try {
-    return await retry(async () => {
+    return await pRetry(async () => {
       const variable = await nomad.readVariable(statusVariable);
       const before = variable?.Items ?? {};
       const after = change(before);
@@ -52,7 +52,7 @@ export async function publishBackupRunOutcome<Outcome extends RunOutcome>(
     const { items, alert } = change({});
     const common = { ...items, environment, namespace, at: new Date(now()).toISOString(), kind: "backup" };
     if (alert)
-      await retry(() => sendAlert(alerts, alertSecrets, { ...common, ...alert }), retries).catch((cause: unknown) =>
+      await pRetry(() => sendAlert(alerts, alertSecrets, { ...common, ...alert }), retries).catch((cause: unknown) =>
         log(`the alert cannot be delivered: ${describeError(cause)}`),
       );
     throw error;

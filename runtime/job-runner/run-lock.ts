@@ -1,4 +1,5 @@
 /** Serializes a job's runs with a Postgres advisory lock. Nomad's prohibit_overlap misses forced or lost runs. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { PostgresSession } from "./session";
 
 const POLL_MS = 2_000;
@@ -16,7 +17,7 @@ export async function acquireRunLock(session: PostgresSession, job: string, onLo
     const [{ locked }] = await session.unsafe("SELECT pg_try_advisory_lock(hashtextextended($1, 0)) AS locked", [job]);
     if (locked) break;
     if (attempt === 0) console.error("gvfx: waiting for the previous run");
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+    await sleep(POLL_MS);
   }
   const deadline = setTimeout(onLost, HOLDER_TIMEOUT_MS);
   setInterval(() => session.unsafe("SELECT 1").then(() => deadline.refresh(), onLost), POLL_MS);

@@ -1,4 +1,5 @@
 /** Delivers alerts and heartbeats, and interprets the replies. Used by the guardian, the backup and the CLI. */
+import { isTailnetAddress } from "../../contracts/ip-range";
 import {
   buildAlertAuthHeaders,
   buildAlertRequest,
@@ -65,8 +66,7 @@ export function resolveLiteralOrSecretUrl(source: UrlOrSecretName, secrets: Aler
   if (typeof source === "string") return new URL(source);
   const value = secrets[source.secret]?.trim() ?? "";
   const url = URL.canParse(value) ? new URL(value) : undefined;
-  const [, second] = /^100\.(\d+)\.\d+\.\d+$/.exec(url?.hostname ?? "") ?? [];
-  const isPrivate = (Number(second) >= 64 && Number(second) <= 127) || url?.hostname === "127.0.0.1";
+  const isPrivate = isTailnetAddress(url?.hostname ?? "") || url?.hostname === "127.0.0.1";
   if (url?.protocol === "https:" || (url?.protocol === "http:" && isPrivate)) return url;
   throw new Error(
     `${source.secret} is ${value ? "neither an https URL nor an http URL of a tailnet address" : "not set"}, ` +

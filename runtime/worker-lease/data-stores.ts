@@ -6,6 +6,7 @@
  * the lease, because the next worker may be a legacy worker without a lease program.
  */
 import { connect } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { ProtocolEventWithoutTimestamp, LeaseClient } from "./consul";
 import { sendHttpRequest } from "../shared/http";
 import type { LeaseLogger } from "./log";
@@ -74,7 +75,7 @@ export function withDataStoreChecks(
       // before the lease is released.
       if (effect.type === "release" && heldLease) {
         heldLease = false;
-        await Promise.race([closeRuns("this worker"), new Promise((resolve) => setTimeout(resolve, STORE_TIMEOUT_MS))]);
+        await Promise.race([closeRuns("this worker"), sleep(STORE_TIMEOUT_MS)]);
       }
       const outcome: ProtocolEventWithoutTimestamp = await lease.perform(effect);
       if (outcome.type === "observed" && outcome.owner === owner && outcome.holder === null) {

@@ -1,4 +1,5 @@
 /** Drives the protocol's state machine: passes it timestamped events, and performs the effects that it returns. */
+import { setTimeout as sleep } from "node:timers/promises";
 import type { LeaseClient, ProtocolEventWithoutTimestamp } from "./consul";
 import type { WorkerProcessContainment, StartedWorker } from "./containment-types";
 import type { KillTimerFence } from "./fence";
@@ -30,8 +31,6 @@ const EXIT_CODE_TIMEOUT_MS = 1_000;
 const FINAL_KILL_TIMEOUT_MS = 2_000;
 /** Exit code for an internal error (EX_SOFTWARE in sysexits.h). */
 export const EXIT_INTERNAL_ERROR = 70;
-
-const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
 
 interface LeaseLoopOptions {
   settings: ProtocolSettings;

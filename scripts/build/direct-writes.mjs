@@ -13,11 +13,10 @@ const EXEMPT = {
     "migration/snapshot/reduce.ts",
   ],
   "the file or its folder gets its name only when it is complete": [
-    "constructs/jobs/runtime-bundle.cjs",
+    "contracts/cache-file.cjs",
     "runtime/backup/run.ts",
     "runtime/backup/stream-files.ts",
     "runtime/shared/work-report.ts",
-    "scripts/bundle.cjs",
     "scripts/release/function-packages.ts",
     "scripts/systems/convex/instance.ts",
     "scripts/systems/terraform/supervisor.cjs",

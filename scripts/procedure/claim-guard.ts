@@ -1,5 +1,6 @@
 /** Stops a command from making further changes once its lock in Consul (its claim) may have been taken over. */
 import { setMaxListeners } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
 import { ClaimRevokedError, type WriteGuard } from "../command/write-guard";
 
 /** How long a command retries Consul after this computer wakes from sleep, before it gives up its lock (claim). */
@@ -60,7 +61,7 @@ export class ClaimWriteGuard implements WriteGuard {
     this.tick();
     if (!this.revoked.aborted && Date.now() - this.renewedAt > this.timeoutMs / 2) await this.renew();
     while (this.wokeAt > 0 && !this.revoked.aborted) {
-      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+      await sleep(RETRY_MS);
       await this.renew();
       if (this.wokeAt > 0 && Date.now() - this.wokeAt > RECONNECT_MS)
         this.revoke("this command was suspended, and cannot reach Consul to confirm its claim");

@@ -4,6 +4,7 @@
  * process exits; all other claims end with their process.
  */
 import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import { isOwnStack } from "../../contracts/stacks";
 import { Duration } from "../../contracts/units";
 import { UserError } from "../command/errors";
@@ -41,7 +42,7 @@ export class ProcedureClaimClient {
   constructor(private readonly options: ProcedureClaimClientOptions) {
     this.clock = options.clock ?? {
       now: () => new Date(),
-      wait: (ms) => new Promise((done) => void setTimeout(done, ms)),
+      wait: (ms) => sleep(ms),
     };
   }
 

@@ -61,7 +61,7 @@ export function copyConvexFunctionPackages(folder: string, source: PackageSource
   const importers = new Set([join(folder, readFunctionsFolderName(folder))]);
   for (const importer of importers)
     for (const file of listFiles(importer, PROGRAM))
-      for (const imported of listImports(readText(file))) {
+      for (const imported of listImports(readText(file), file)) {
         const name = /^(@[^/]+\/)?[^/]*/.exec(imported)![0];
         const target = `${join(dirname(file), imported)}/`;
         const workspace = workspaces.find((path) =>

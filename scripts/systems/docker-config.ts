@@ -1,9 +1,9 @@
 /** The credentials that `docker login` stored on this machine, in its config file or in a credential helper. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { ProblemError } from "../../contracts/problem";
-import { decodeTextBytes } from "../../contracts/text-file";
+import { readText } from "../../contracts/text-file";
 import { Duration } from "../../contracts/units";
 import type { ProcessEnvVariables } from "../command/io";
 import { DOCKER_HUB, OAUTH_REFRESH_TOKEN_USERNAME, canonicalRegistryName, type RegistryCredentials } from "./registry";
@@ -51,7 +51,7 @@ export async function readDockerLogin(
   if (!folder || !existsSync(join(folder, "config.json"))) return undefined;
   const file = join(folder, "config.json");
   const registry = canonicalRegistryName(host);
-  const config = parseJson(configSchema, decodeTextBytes(readFileSync(file)).trim() || "{}");
+  const config = parseJson(configSchema, readText(file).trim() || "{}");
   if (!config)
     throw new ProblemError(
       "invalid-docker-config",

@@ -23,12 +23,9 @@ const QUOTED_PART = /"((?:[^"\\]|\\.)*)"|'([^']*)'|`([^`]*)`|\\(.)/gs;
 /** Matches a value whose quotes are all closed, followed by an optional comment. */
 const CLOSED_VALUE = new RegExp(String.raw`^((?:${QUOTED_PART.source}|[^"'\x60\\\n])*?)(?:\s+#[^\n]*|\s*)$`, "s");
 
-/**
- * Parses a .env file. Node's own parser is avoided: it joins a line without "=" to the next key, and a byte-order mark
- * to the first key.
- */
+/** Parses a .env file. Node's own parser is avoided: it joins a line without "=" to the next key. */
 export function parseDotenv(text: string): ParsedDotenvFile {
-  const lines = text.replace(/^\uFEFF/, "").split(/\r\n|\r|\n/);
+  const lines = text.split(/\r\n|\r|\n/);
   const assignments: DotenvAssignment[] = [];
   const strays: number[] = [];
   for (let at = 0; at < lines.length; at += 1) {

@@ -6,11 +6,11 @@ import http from "node:http";
 import https from "node:https";
 import { gunzipSync } from "node:zlib";
 import { HttpsProxyAgent } from "https-proxy-agent";
+import pLimit, { type LimitFunction } from "p-limit";
 import { NODE_KEEPALIVE_IDLE_MS } from "../../contracts/keepalive";
 import { Duration } from "../../contracts/units";
 import { refuseExampleHost } from "./example-hosts";
 import { findProxy } from "./proxy";
-import { createConcurrencyLimiter, type ConcurrencyLimiter } from "../command/concurrency";
 import { runGuardedWrite } from "../command/write-guard";
 
 /**
@@ -37,7 +37,7 @@ const SHARED_AGENT = new https.Agent({
  */
 const MAX_SHARED_CONNECTIONS = 40;
 /** The agent's own `maxSockets` would count the wait for a connection against a request's timeouts. */
-const limiterByHost = new Map<string, ConcurrencyLimiter>();
+const limiterByHost = new Map<string, LimitFunction>();
 
 /** Why a request got no HTTP response. */
 type UnreachableReason =
@@ -139,7 +139,7 @@ export function request(url: string, options: RequestOptions = {}): Promise<Http
   const { method = "GET" } = options;
   if (method === "GET" && options.reuseConnections) {
     const { host } = new URL(url);
-    const limit = limiterByHost.get(host) ?? createConcurrencyLimiter(MAX_SHARED_CONNECTIONS);
+    const limit = limiterByHost.get(host) ?? pLimit(MAX_SHARED_CONNECTIONS);
     limiterByHost.set(host, limit);
     return limit(() => sendRequest(url, options));
   }

@@ -2,7 +2,7 @@
  * HTTPS_PROXY and NO_PROXY, read as Terraform reads them. The tailnet and loopback are never proxied: no proxy can
  * reach them.
  */
-import { BlockList, isIP } from "node:net";
+import { isInRange } from "../../contracts/ip-range";
 import { ProblemError } from "../../contracts/problem";
 import { TAILNET_CIDR } from "../../contracts/services";
 import type { ProcessEnvVariables } from "../command/io";
@@ -50,15 +50,7 @@ export function buildNoProxyEnv(variables: ProcessEnvVariables = process.env): P
  */
 function matchesEntry(url: URL, entry: string): boolean {
   const host = url.hostname.replace(/^\[|\]$/g, "");
-  if (entry === "*" || entry === host) return true;
-  const [, network = "", bits] = /^(.+)\/(\d+)$/.exec(entry) ?? [];
-  if (isIP(network)) {
-    const family = isIP(network) === 4 ? "ipv4" : "ipv6";
-    if (Number(bits) > (family === "ipv4" ? 32 : 128)) return false;
-    const range = new BlockList();
-    range.addSubnet(network, Number(bits), family);
-    return range.check(host, family);
-  }
+  if (entry === "*" || entry === host || isInRange(host, entry)) return true;
   const [, name, port] = /^\*?(.+?)(?::(\d+))?$/.exec(entry) ?? [];
   if (!name || (port && port !== (url.port || "443"))) return false;
   return name.startsWith(".") ? host.endsWith(name) : host === name || host.endsWith(`.${name}`);

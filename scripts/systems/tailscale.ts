@@ -1,5 +1,6 @@
 /** Client for Tailscale's API. */
 import { z } from "zod";
+import stripJsonComments from "strip-json-comments";
 import {
   parseJsonBody,
   request,
@@ -49,13 +50,6 @@ export class TailscaleAccessDenied extends Error {
 
 const tokenSchema = z.object({ access_token: z.string(), scope: z.string().optional() });
 type AccessToken = z.output<typeof tokenSchema>;
-
-/** Converts HuJSON to JSON by removing comments and trailing commas. headscale returns its policy as it was written. */
-function huJsonToJson(text: string): string {
-  return text
-    .replace(/("(?:[^"\\]|\\.)*")|\/\/.*|\/\*[^]*?\*\//g, "$1")
-    .replace(/("(?:[^"\\]|\\.)*")|,(?=\s*[\]}])/g, "$1");
-}
 
 export class TailscaleClient {
   private token: Promise<AccessToken> | undefined;
@@ -139,7 +133,8 @@ export class TailscaleClient {
     // Treat 404 as denied access too: Tailscale hides a tailnet from clients that may not see it.
     if ([401, 403, 404].includes(response.status)) throw new TailscaleAccessDenied(response.status, what);
     if (response.status !== 200) throw new UnexpectedResponse(response.status, `Tailscale, asked for ${what},`);
-    return parseJsonBody({ ...response, text: huJsonToJson(response.text) }, what);
+    // headscale returns its policy as it was written, in HuJSON.
+    return parseJsonBody({ ...response, text: stripJsonComments(response.text, { trailingCommas: true }) }, what);
   }
 
   private async send(path: string, options: RequestOptions): Promise<HttpResponse> {

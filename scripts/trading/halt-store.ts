@@ -2,6 +2,7 @@
  * Reads and writes the trading halt's record in Consul. A slow request is also sent to the next Consul server, because
  * a server's node may be down.
  */
+import pRetry from "p-retry";
 import { kvPaths } from "../../contracts/kv";
 import { serviceName } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
@@ -9,7 +10,6 @@ import { formatHaltRecord, parseHaltRecord, type TradingHaltRecord } from "../..
 import { runHedgedAttempts } from "../command/hedge";
 import type { Connection } from "../systems/connection";
 import { ConsulKeyAccessDenied, ConsulCluster, type ConsulKvEntry } from "../systems/consul/cluster";
-import { retry } from "../../runtime/shared/retry";
 
 const HEDGE_AFTER = Duration.ms(300);
 /** Timeout for updating the halt record. Long enough to cover a Consul leader election. */
@@ -76,7 +76,8 @@ export function createConsulHaltStore(connection: Pick<Connection, "env" | "cons
           return { ...stored, record };
         throw new Error(`another client keeps changing ${tradingHalt}`);
       };
-      return retry(updateOnce, { attempts: UPDATE_ATTEMPTS, signal: deadline });
+      // With `signal`, pRetry would report a failure for an update that succeeded as the deadline passed.
+      return pRetry(updateOnce, { retries: UPDATE_ATTEMPTS - 1, minTimeout: 0, shouldRetry: () => !deadline.aborted });
     },
     readTraffic: async () => (await queryAnyServer((consul) => consul.read(traffic))).value?.value,
     async listHealthyGateways() {

@@ -256,7 +256,6 @@ describe("--from reads plans that another program made", () => {
   // Encodings that `>` in Windows PowerShell writes, and that other programs convert those to.
   test.each([
     ["UTF-16 with its mark", "\ufeff", "utf16le"],
-    ["UTF-16 without", "", "utf16le"],
     ["UTF-8 with a mark", "\ufeff", "utf8"],
   ] as const)("reads a plan file encoded in %s", async (_what, mark, encoding) => {
     writeFileSync(
@@ -265,6 +264,11 @@ describe("--from reads plans that another program made", () => {
       encoding,
     );
     expect((await gvfxDiff(["app", "--from", folder])).written).toMatch(/description é .*→/);
+  });
+
+  test("UTF-16 without its mark is refused, not misread", async () => {
+    writeFileSync(join(folder, "app.json"), "{}", "utf16le");
+    expect((await gvfxDiff(["app", "--from", folder])).written).toContain("app.json is not JSON");
   });
 
   test("an empty folder means no changes; a missing folder, or one with other content, is refused", async () => {

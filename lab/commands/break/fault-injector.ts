@@ -1,11 +1,11 @@
 /** Injects faults into the lab and reverts them. Active faults are recorded on disk. */
+import pRetry from "p-retry";
 import { Duration } from "../../../contracts/units";
 import { filterNomadServers, type LabMachineDefinition } from "../../systems/machines";
 import { DockerError, type ContainerNetwork } from "../../../scripts/systems/docker";
 import type { NomadAllocation } from "../../../scripts/systems/nomad/client";
 import { runningTasks, type RunningTask } from "../../../scripts/health/logs-and-exec/tasks";
 import { groupBy } from "../../../scripts/command/collections";
-import { retry } from "../../../runtime/shared/retry";
 import {
   SYSTEMD_UNITS_TO_STOP_BY_FAULT,
   TAILNET_FAULT_MESSAGES,
@@ -358,10 +358,11 @@ export class FaultInjector {
 
   /** Pauses a container, with retries: the kernel cannot freeze a process that is waiting for disk I/O. */
   private async freeze(container: string): Promise<void> {
-    await retry(() => this.props.engine.text(["pause", container]), {
-      attempts: FREEZE_ATTEMPTS,
-      retryIf: (error) => error instanceof DockerError && error.reason === "not-frozen",
-      pauseMs: FREEZE_RETRY_INTERVAL.milliseconds,
+    await pRetry(() => this.props.engine.text(["pause", container]), {
+      retries: FREEZE_ATTEMPTS - 1,
+      shouldRetry: ({ error }) => error instanceof DockerError && error.reason === "not-frozen",
+      minTimeout: FREEZE_RETRY_INTERVAL.milliseconds,
+      factor: 1,
     });
   }
 

@@ -2,6 +2,7 @@
  * Parses a Tailscale policy file (JSON with comments and trailing commas) and runs the ACL tests in it, as Tailscale
  * does on every update.
  */
+import stripJsonComments from "strip-json-comments";
 
 interface Grant {
   readonly src: readonly string[];
@@ -25,17 +26,10 @@ interface TailnetPolicyFile {
  * @throws SyntaxError for any other input
  */
 export function parsePolicy(text: string): TailnetPolicyFile {
-  // Match string literals first, so that comment markers inside them are preserved.
-  const plain = text.replace(
-    /("(?:[^"\\]|\\.)*")|\/\/[^\n]*|\/\*[\s\S]*?\*\//g,
-    (_all, string: string | undefined) => string ?? " ",
-  );
-  return JSON.parse(
-    plain.replace(/("(?:[^"\\]|\\.)*")|,(?=\s*[}\]])/g, (_all, string: string | undefined) => string ?? ""),
-    (_key, value: unknown) =>
-      typeof value === "object" && value !== null && !Array.isArray(value)
-        ? Object.fromEntries(Object.entries(value).map(([key, item]) => [normalizeKeyCase(key), item]))
-        : value,
+  return JSON.parse(stripJsonComments(text, { trailingCommas: true }), (_key, value: unknown) =>
+    typeof value === "object" && value !== null && !Array.isArray(value)
+      ? Object.fromEntries(Object.entries(value).map(([key, item]) => [normalizeKeyCase(key), item]))
+      : value,
   ) as TailnetPolicyFile;
 }
 

@@ -1,4 +1,5 @@
 /** Implements the recovery drill's lab operations on the local lab. */
+import pRetry from "p-retry";
 import { getBackupNode, type Environment } from "../../../environments/schema";
 import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
@@ -15,7 +16,6 @@ import { readSecretValue } from "../../../scripts/systems/secrets";
 import { openDrillLab, publishedPortUrl } from "../local-lab";
 import { withoutDrillChanges, withDrillVersionInJobMeta } from "../job-variants";
 import { errorMessage } from "../../../scripts/command/format";
-import { retry } from "../../../runtime/shared/retry";
 import { GUARANTEED_RECOVERY_TIME, type RecoveryDrillLabOperations } from "./cell";
 import { receivedAlertsSchema } from "./paging";
 import { measureApiDowntime } from "./api-downtime";
@@ -67,7 +67,11 @@ export async function openRecoveryLab(
   /** Retries a request to machines that may still be starting after a fault. */
   const whenReachable = async <T>(send: () => Promise<T>): Promise<T> => {
     const deadline = scene.now() + GUARANTEED_RECOVERY_TIME.milliseconds;
-    return retry(send, { retryIf: () => scene.now() <= deadline, onRetry: () => scene.wait(Duration.seconds(1)) });
+    return pRetry(send, {
+      retries: Infinity,
+      minTimeout: 0,
+      shouldRetry: () => scene.now() <= deadline && scene.wait(Duration.seconds(1)).then(() => true),
+    });
   };
 
   return {

@@ -1,4 +1,5 @@
 /** Sends test requests through the gateways, and counts by a response header whether legacy or Nomad served each. */
+import pMap from "p-map";
 import { SERVED_BY_HEADER } from "../../../constructs/gateway/haproxy";
 import { Duration } from "../../../contracts/units";
 import { request } from "../../../scripts/systems/http";
@@ -42,21 +43,19 @@ export async function countLegacyAndNomadResponses({
 }: TrafficCheckOptions): Promise<TrafficCheckResult> {
   const bySide = { nomad: 0, legacy: 0 };
   let failed = 0;
-  let sent = 0;
-  const sendRequests = async (): Promise<void> => {
-    while (sent < requests && !signal.aborted) {
-      const url = urls[sent++ % urls.length];
-      try {
-        const { status, headers } = await request(url, { responseTimeout: RESPONSE_TIMEOUT, signal });
-        const side = headers[SERVED_BY_HEADER];
-        if (status < 500 && (side === "nomad" || side === "legacy")) bySide[side]++;
-        else failed++;
-      } catch {
-        failed++;
-      }
+  const send = async (url: string): Promise<void> => {
+    signal.throwIfAborted();
+    try {
+      const { status, headers } = await request(url, { responseTimeout: RESPONSE_TIMEOUT, signal });
+      const side = headers[SERVED_BY_HEADER];
+      if (status < 500 && (side === "nomad" || side === "legacy")) bySide[side]++;
+      else failed++;
+    } catch {
+      failed++;
     }
   };
-  await Promise.all(Array.from({ length: Math.min(MAX_CONCURRENT_REQUESTS, requests) }, sendRequests));
+  const targets = Array.from({ length: requests }, (_, index) => urls[index % urls.length]);
+  await pMap(targets, send, { concurrency: MAX_CONCURRENT_REQUESTS });
   signal.throwIfAborted();
-  return { requests: sent, failed, bySide };
+  return { requests, failed, bySide };
 }

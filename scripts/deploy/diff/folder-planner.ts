@@ -2,10 +2,10 @@
  * Reads existing plans for `gvfx diff --from`: `<stack>.json` files in a folder, as printed by `terraform show -json
  * <plan>`.
  */
-import { readdirSync, readFileSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { parseJson } from "../../command/json";
-import { decodeTextBytes } from "../../../contracts/text-file";
+import { readText } from "../../../contracts/text-file";
 import { sh } from "../../../contracts/shell";
 import type { StackPlanner } from "./planner";
 
@@ -28,7 +28,7 @@ export function createSavedPlanReader(folder: string, stacks: readonly string[])
         );
       return undefined;
     }
-    const plan = parseJson(decodeTextBytes(readFileSync(file)));
+    const plan = parseJson(readText(file));
     // The parser's error is not reported, because it may quote a secret.
     if (plan === undefined) throw new Error(`${file} is not JSON.\nFix: ${write(stack)}`);
     return plan;

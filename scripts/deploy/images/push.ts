@@ -2,11 +2,11 @@
  * Pushes images to a registry. Never moves a tag to another image, retries a failed push, and verifies the digest in
  * the registry.
  */
+import pRetry from "p-retry";
 import type { ImageRole, LockedImage } from "../../../contracts/images";
 import { ProblemError } from "../../../contracts/problem";
 import type { RegistryClient } from "../../systems/registry";
 import type { DockerClient } from "../../systems/docker";
-import { retry } from "../../../runtime/shared/retry";
 import { requireImageForNodeArchitecture } from "./platform";
 import { parseImageLocation } from "./reference";
 
@@ -144,13 +144,15 @@ export async function pushWithRetries(
     if (status === 0 && digest) return digest;
     throw new PushFailure((stderr || output).trim().split("\n").at(-1) ?? `status ${status}`);
   };
-  return retry(push, {
-    attempts: MAX_PUSH_ATTEMPTS,
-    retryIf: (error) => error instanceof PushFailure && !error.isDenied,
-    onRetry({ message }, attempt) {
-      const pause = INITIAL_RETRY_DELAY_MS * 2 ** (attempt - 1);
-      say(`${reference}: ${message}; retrying in ${pause / 1_000} s (uploaded layers are not sent again)`);
-      return wait(pause);
+  return pRetry(push, {
+    retries: MAX_PUSH_ATTEMPTS - 1,
+    minTimeout: 0,
+    async shouldRetry({ error, retriesConsumed }) {
+      if (!(error instanceof PushFailure) || error.isDenied) return false;
+      const pause = INITIAL_RETRY_DELAY_MS * 2 ** retriesConsumed;
+      say(`${reference}: ${error.message}; retrying in ${pause / 1_000} s (uploaded layers are not sent again)`);
+      await wait(pause);
+      return true;
     },
   }).catch((error: unknown) => {
     if (!(error instanceof PushFailure)) throw error;

@@ -1,7 +1,8 @@
 /** Builds the environment's `consul` and `nomad` sections from the Consul and Nomad agents found on the nodes. */
+import { isTailnetAddress } from "../../../contracts/ip-range";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { EnvironmentFile } from "../../../environments/schema";
-import { isTailnetAddress, machineName } from "../../../environments/schema/fields";
+import { machineName } from "../../../environments/schema/fields";
 import { Size } from "../../../contracts/units";
 import { DEFAULT_RESERVED_RESOURCES } from "../../../environments/schema/defaults";
 import { UserError } from "../../command/errors";

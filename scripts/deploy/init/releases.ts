@@ -1,4 +1,5 @@
 /** Fetches the checksums of Nomad's and Consul's release archives from HashiCorp or a mirror. */
+import { compareVersions } from "../../../contracts/versions";
 import { UserError } from "../../command/errors";
 import { request, requireStatus200 } from "../../systems/http";
 
@@ -45,7 +46,5 @@ export async function fetchReleaseChecksum(
 
 /** Sorts versions oldest first, and strips suffixes such as "-dev" or "+ent". */
 export function sortVersions(versions: readonly string[]): string[] {
-  return versions
-    .map((version) => version.replace(/^v|[-+].*$/g, ""))
-    .sort((a, b) => a.localeCompare(b, "en", { numeric: true }));
+  return versions.map((version) => version.replace(/^v|[-+].*$/g, "")).sort(compareVersions);
 }

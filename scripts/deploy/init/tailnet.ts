@@ -1,7 +1,7 @@
 /** Reads the tailnet's devices from the local Tailscale client. Needs no API credentials. */
 import { execFile } from "node:child_process";
 import { z } from "zod";
-import { isTailnetAddress } from "../../../environments/schema/fields";
+import { isTailnetAddress } from "../../../contracts/ip-range";
 import { UserError } from "../../command/errors";
 import type { ProcessEnvVariables } from "../../command/io";
 import { parseJson } from "../../command/json";

@@ -3,6 +3,7 @@
  * for presence.
  */
 import { execFile } from "node:child_process";
+import { compareVersions } from "../../../contracts/versions";
 import { readEnvironmentImageLock } from "../../../environments/files";
 import { findPlaceholders, hasClusterPlaceholders, type PlaceholderValue } from "../../../environments/placeholders";
 import type { Environment } from "../../../environments/schema";
@@ -31,7 +32,7 @@ export interface PrerequisiteReport {
 }
 
 /** Minimum Terraform version: 1.11 introduced write-only arguments, which keep secrets out of the state. */
-export const MIN_TERRAFORM_VERSION = [1, 11] as const;
+export const MIN_TERRAFORM_VERSION = "1.11";
 
 /**
  * Time after which a program is reported without its version. Short, because the operator is waiting for the preview.
@@ -73,15 +74,12 @@ export async function checkPrerequisites(
 
 async function terraformCheck(binary: string, run: RunProgram): Promise<PrerequisiteCheck> {
   const name = binary === "terraform" ? "Terraform" : binary;
-  const need = `${MIN_TERRAFORM_VERSION.join(".")} or later is needed to diff and deploy: https://developer.hashicorp.com/terraform/install`;
+  const need = `${MIN_TERRAFORM_VERSION} or later is needed to diff and deploy: https://developer.hashicorp.com/terraform/install`;
   const { stdout, failure, timedOut } = await run(binary, ["version", "-json"]);
   if (timedOut) return { name, present: true, detail: `version not checked: ${failure}` };
   if (failure) return { name, present: false, detail: `${failure}; ${need}` };
   const version = /"terraform_version":\s*"([^"]+)"/.exec(stdout)?.[1] ?? "";
-  const [major, minor] = version.split(".").map(Number);
-  const enough =
-    major > MIN_TERRAFORM_VERSION[0] || (major === MIN_TERRAFORM_VERSION[0] && minor >= MIN_TERRAFORM_VERSION[1]);
-  return enough
+  return compareVersions(version, MIN_TERRAFORM_VERSION) >= 0
     ? { name, present: true, detail: version }
     : { name, present: false, detail: `${version || "no version"} is installed; ${need}` };
 }

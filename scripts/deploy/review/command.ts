@@ -2,7 +2,7 @@
  * `gvfx review`: CI commands that compare the synthesized stacks of two revisions, and write the comments on a pull
  * request.
  */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { Command } from "commander";
 import { otherEnvironmentsTerraformBackends } from "../../../environments/load";
 import { outputFolder } from "../../../environments/output";
@@ -18,7 +18,7 @@ import type { CommandIo } from "../../command/io";
 import { parseList } from "../../command/options";
 import { REMOVED_STACK_ADVICE } from "../removed-stacks";
 import { parseStackNames } from "../stack-names";
-import { decodeTextBytes } from "../../../contracts/text-file";
+import { readText } from "../../../contracts/text-file";
 import { upsertPullRequestComment } from "../../systems/github";
 import { mergeDiffs, parseDiffJson, type DiffMergeOptions, type ParsedDiff } from "./merge";
 import { compareStacks, findChangedStacks, isChanged, type ChangedStack } from "./changed-stacks";
@@ -135,7 +135,7 @@ export function reviewCommand(environment: () => Environment, io: CommandIo = {}
         // Skip missing and empty files: a `gvfx diff` that was killed prints nothing.
         const printed = files
           .filter((file) => existsSync(file))
-          .map((file) => ({ file, text: decodeTextBytes(readFileSync(file)) }))
+          .map((file) => ({ file, text: readText(file) }))
           .filter(({ text }) => text.trim() !== "");
         const diffs = printed.map(({ file, text }) => parseDiffJson(text, file));
         const { marker, text, isEmpty } = composeComment(diffs, { ...flags, environment: name, expected });

@@ -1,10 +1,10 @@
 /** Refuses to generate the secrets that a deployed platform's data depends on. If they are missing, they were lost. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
 import { ProblemError } from "../../../contracts/problem";
 import { JOBS } from "../../../contracts/services";
-import { decodeTextBytes } from "../../../contracts/text-file";
+import { readText } from "../../../contracts/text-file";
 import type { Environment } from "../../../environments/schema";
 import { parseJson } from "../../command/json";
 import { HcpClient } from "../../systems/hcp";
@@ -49,7 +49,7 @@ export async function refuseLostSecrets(
 async function readDataPlaneState({ backend, nomad }: Environment, open: HcpOpener): Promise<string | undefined> {
   if (backend.kind === "local") {
     const file = join(backend.folder, "data-plane.tfstate");
-    return existsSync(file) ? decodeTextBytes(readFileSync(file)) : undefined;
+    return existsSync(file) ? readText(file) : undefined;
   }
   const name = `${backend.workspacePrefix}-data-plane`;
   const client = open(backend);

@@ -1,10 +1,9 @@
 /** Client for Convex's HTTP API: queries, mutations and admin calls, with timeouts, retries and actionable errors. */
-import { setTimeout as wait } from "node:timers/promises";
 import { convexToJson, jsonToConvex, type Value } from "convex/values";
 import { z } from "zod";
+import pRetry from "p-retry";
 import { Duration } from "../../../contracts/units";
 import { request, Unreachable, type HttpResponse } from "../http";
-import { retry } from "../../../runtime/shared/retry";
 import type { ConvexAdminAccess } from "./access";
 import { callFunction, parseFunctionError, type FunctionKind } from "./functions";
 import { parseJson } from "../../command/json";
@@ -130,11 +129,7 @@ export class ConvexApi {
     const isUnavailable = (error: Error): boolean =>
       (error instanceof ConvexFailure && error.isTransient) ||
       (error instanceof Unreachable && ["refused", "other"].includes(error.reason));
-    return retry(callOnce, {
-      retryIf: (error) => isUnavailable(error) && Date.now() < deadline,
-      onRetry: () => this.pause(),
-      signal,
-    });
+    return this.retry(callOnce, (error) => isUnavailable(error) && Date.now() < deadline);
   }
 
   private read(response: HttpResponse, path: string, key: string | undefined): Value {
@@ -176,8 +171,15 @@ export class ConvexApi {
     return quoteServerText(redacted.trim().slice(0, MAX_ERROR_LENGTH)) || "(nothing)";
   }
 
-  /** Waits for one retry interval. @throws AbortError when the signal is aborted */
-  async pause(): Promise<void> {
-    await wait((this.options.retryEvery ?? RETRY_INTERVAL).milliseconds, undefined, { signal: this.options.signal });
+  /** Repeats a call at a fixed interval, for as long as `isTemporary` accepts its error. */
+  protected retry<T>(call: () => Promise<T>, isTemporary: (error: Error) => boolean, retries = Infinity): Promise<T> {
+    const { retryEvery = RETRY_INTERVAL, signal } = this.options;
+    return pRetry(call, {
+      retries,
+      shouldRetry: ({ error }) => isTemporary(error),
+      minTimeout: retryEvery.milliseconds,
+      factor: 1,
+      signal,
+    });
   }
 }

@@ -4,7 +4,6 @@ import type { Value } from "convex/values";
 import { appendFileSync } from "node:fs";
 import { Duration } from "../../../contracts/units";
 import { request } from "../http";
-import { retry } from "../../../runtime/shared/retry";
 import { ConvexApi, ConvexFailure, isResponseTooLarge } from "./api";
 import type { ConvexDocument } from "./values";
 
@@ -81,10 +80,10 @@ export class ConvexInstance extends ConvexApi {
   async count(table: string): Promise<number> {
     const deadline = Date.now() + (this.options.summariesTimeout ?? TABLE_SUMMARIES_TIMEOUT).milliseconds;
     const isCounting = ({ message }: Error): boolean => /TableSummariesUnavailable|table summaries/i.test(message);
-    return retry(() => this.system("_system/cli/tableSize:default", { tableName: table }), {
-      retryIf: (error) => isCounting(error) && Date.now() < deadline,
-      onRetry: () => this.pause(),
-    }).then(Number, (error: Error) => {
+    return this.retry(
+      () => this.system("_system/cli/tableSize:default", { tableName: table }),
+      (error) => isCounting(error) && Date.now() < deadline,
+    ).then(Number, (error: Error) => {
       if (!isCounting(error)) throw error;
       throw new ConvexFailure(
         "unavailable",
@@ -229,11 +228,11 @@ export class ConvexInstance extends ConvexApi {
 
   /** Cancels a running export. @throws ConvexFailure if it has ended, or (status 404) the backend is too old */
   async cancelExport(id: string): Promise<void> {
-    await retry(() => this.admin(cancelExportUrlPath(id), undefined), {
-      attempts: CANCEL_ATTEMPTS,
-      retryIf: (error) => error instanceof ConvexFailure && error.status === 503,
-      onRetry: () => this.pause(),
-    });
+    await this.retry(
+      () => this.admin(cancelExportUrlPath(id), undefined),
+      (error) => error instanceof ConvexFailure && error.status === 503,
+      CANCEL_ATTEMPTS - 1,
+    );
   }
 
   /**

@@ -1,8 +1,8 @@
 /** Convex queries with plain JSON values. They are read-only, so failures are retried. */
 import { z } from "zod";
+import pRetry from "p-retry";
 import { Duration } from "../../../contracts/units";
 import { request, requireJson, UnexpectedResponse, Unreachable } from "../http";
-import { retry } from "../../../runtime/shared/retry";
 import { callFunction, parseFunctionError } from "./functions";
 import { quoteServerText } from "../../command/plain-text";
 
@@ -60,10 +60,11 @@ export function createConvexQueryClient(
   return {
     address,
     async query(path, args, { adminKey } = {}) {
-      return retry(() => queryOnce(path, args, adminKey), {
-        attempts: ATTEMPTS,
-        retryIf: isTransient,
-        pauseMs: retryAfter.milliseconds,
+      return pRetry(() => queryOnce(path, args, adminKey), {
+        retries: ATTEMPTS - 1,
+        shouldRetry: ({ error }) => isTransient(error),
+        minTimeout: retryAfter.milliseconds,
+        factor: 1,
         signal,
       });
     },

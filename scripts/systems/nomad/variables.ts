@@ -1,5 +1,6 @@
 /** Lists, reads, creates and locks Nomad variables. */
 import { z } from "zod";
+import pMap from "p-map";
 import { parseJsonBody, type HttpResponse } from "../http";
 import { extractServerErrorMessage } from "../store-error";
 import { NomadApi, type NomadEndpoint } from "./api";
@@ -56,10 +57,7 @@ export class NomadVariablesClient {
 
   /** Reads several variables, and returns their items in the order of `paths`. */
   async readAll(paths: readonly string[]): Promise<VariableItems[]> {
-    const read: VariableItems[] = [];
-    for (let at = 0; at < paths.length; at += READ_CONCURRENCY)
-      read.push(...(await Promise.all(paths.slice(at, at + READ_CONCURRENCY).map((path) => this.read(path)))));
-    return read;
+    return pMap(paths, (path) => this.read(path), { concurrency: READ_CONCURRENCY });
   }
 
   async remove(path: string): Promise<void> {

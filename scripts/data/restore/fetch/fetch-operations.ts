@@ -1,9 +1,9 @@
 /** Copies the images, the base backup and the later WAL and objects to the restore's target node. */
+import pRetry from "p-retry";
 import { STREAM_SNAPSHOT_PATHS } from "../../../../contracts/backup-stream";
 import { settleAll } from "../../../command/settle";
 import { streamBetweenNodes } from "../../../systems/ssh-stream";
 import { isPathMissingInSnapshot, isRepositoryFileMissing } from "../../../systems/restic";
-import { retry } from "../../../../runtime/shared/retry";
 import {
   buildDumpSnapshotScript,
   buildTarLiveBackupStreamScript,
@@ -94,9 +94,10 @@ export function createFetchOperations(dependencies: SshDependencies): Pick<Resto
         await runOnTarget(wrapRemoteShellScript(buildPrepareFolderCommands(folder)));
         await settleAll([fetchSnapshot({ id: request.point.id }, `${folder}/raw`, onBytes), fetchStream(onBytes)]);
       };
-      await retry(fetchAll, {
-        attempts: MAX_FETCH_ATTEMPTS,
-        retryIf: isRepositoryFileMissing,
+      await pRetry(fetchAll, {
+        retries: MAX_FETCH_ATTEMPTS - 1,
+        minTimeout: 0,
+        shouldRetry: ({ error }) => isRepositoryFileMissing(error),
         signal,
       });
     },

@@ -1,10 +1,10 @@
 /** Collects facts from the nodes and, if needed, from Nomad before a restore is planned. */
+import pRetry from "p-retry";
 import { DATA_PLANE_JOBS } from "../../../../contracts/services";
 import { Duration } from "../../../../contracts/units";
 import type { Environment } from "../../../../environments/schema";
 import { runScript } from "../../../systems/ssh";
 import { isLeaderUnreachable } from "../../../systems/nomad/api";
-import { retry } from "../../../../runtime/shared/retry";
 import type { RestoreClients } from "../restore-access";
 import { buildInspectNodeScript, parseNodeFacts } from "./node-facts";
 import type { NodeFacts, RestoreFacts, UnreachableNode } from "../types";
@@ -56,10 +56,11 @@ export async function inspectJobs(
   signal?: AbortSignal,
   every = ELECTION_RETRY_DELAY,
 ): Promise<NonNullable<RestoreFacts["jobs"]>> {
-  return retry(() => access.jobs().facts(), {
-    attempts: ELECTION_MAX_ATTEMPTS,
-    retryIf: isLeaderUnreachable,
-    pauseMs: every.milliseconds,
+  return pRetry(() => access.jobs().facts(), {
+    retries: ELECTION_MAX_ATTEMPTS - 1,
+    shouldRetry: ({ error }) => isLeaderUnreachable(error),
+    minTimeout: every.milliseconds,
+    factor: 1,
     signal,
   }).catch((error: Error) => {
     signal?.throwIfAborted();

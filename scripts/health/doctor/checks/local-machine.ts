@@ -38,14 +38,13 @@ const TERRAFORM_CHECK: DoctorCheck = {
   needs: [],
   async run({ programOptions: { signal, variables } }) {
     const binary = terraformBinary(variables);
-    const least = MIN_TERRAFORM_VERSION.join(".");
-    const fix = `Install Terraform ${least} or later; or OpenTofu, and export TERRAFORM_BINARY_NAME=tofu`;
+    const fix = `Install Terraform ${MIN_TERRAFORM_VERSION} or later; or OpenTofu, and export TERRAFORM_BINARY_NAME=tofu`;
     const env = { ...variables, CHECKPOINT_DISABLE: "1" };
     const result = await run(binary, ["version", "-json"], { env, signal }).catch(() => undefined);
     const version = /"terraform_version":\s*"([^"]+)"/.exec(result?.output ?? "")?.[1];
     if (version === undefined) return failedOutcome(`${binary} is not installed, or does not report its version`, fix);
-    return compareVersions(version, least) < 0
-      ? failedOutcome(`${binary} ${version} is older than ${least}`, fix)
+    return compareVersions(version, MIN_TERRAFORM_VERSION) < 0
+      ? failedOutcome(`${binary} ${version} is older than ${MIN_TERRAFORM_VERSION}`, fix)
       : passedOutcome(`${binary} ${version}`);
   },
 };

@@ -1,5 +1,5 @@
 /** Checks a node's login, host key, OS and architecture, tools, Docker and clock. */
-import { BlockList, isIP } from "node:net";
+import { isInRange } from "../../../../contracts/ip-range";
 import { compareVersions } from "../../../../contracts/versions";
 import { quoteIfNeeded, sh } from "../../../../contracts/shell";
 import type { Environment } from "../../../../environments/schema";
@@ -125,7 +125,9 @@ export function checkDockerDaemon(
   if (
     plainHttp &&
     !/^(127\.|localhost)/.test(host) &&
-    !docker.insecureRegistries.some((known) => known === host || cidrContainsRegistry(known, host))
+    !docker.insecureRegistries.some(
+      (known) => known === host || (known.includes("/") && isInRange(host.replace(/:\d+$/, ""), known)),
+    )
   ) {
     return failedOutcome(
       `Docker ${docker.version} would not pull from ${host}, which uses plain HTTP`,
@@ -133,17 +135,6 @@ export function checkDockerDaemon(
     );
   }
   return passedOutcome(`Docker ${docker.version}`);
-}
-
-/** Returns whether a CIDR range contains the registry's address. */
-function cidrContainsRegistry(range: string, registry: string): boolean {
-  const [network, prefix] = range.split("/");
-  const address = registry.replace(/:\d+$/, "");
-  if (prefix === undefined || isIP(network) === 0 || isIP(address) !== isIP(network)) return false;
-  const list = new BlockList();
-  const family = isIP(network) === 4 ? "ipv4" : "ipv6";
-  list.addSubnet(network, Number(prefix), family);
-  return list.check(address, family);
 }
 
 export function checkNodeClockSync(node: ProbedNode, { clock, synchronized }: NodeFacts): CheckOutcome {

@@ -1,8 +1,8 @@
 /** Parses the filter table of `iptables-save`, where ufw keeps its rules too. */
+import { isInRange } from "../../../../contracts/ip-range";
 import {
   listPacketConntrackStates,
   hasTailscaleForwardMark,
-  isInNetwork,
   matchesInterface,
   negateMatcher,
   simulateJumpToDockerChain,
@@ -67,9 +67,9 @@ function parseMatch(option: string, value: string): PacketMatcher {
     case "-o":
       return ({ outInterface = "" }) => matchesInterface(outInterface, value);
     case "-s":
-      return ({ source }) => isInNetwork(source, value);
+      return ({ source }) => isInRange(source, value);
     case "-d":
-      return ({ destination }) => isInNetwork(destination, value);
+      return ({ destination }) => isInRange(destination, value);
     case "-p":
       return ({ protocol }) => value === protocol || value === "all";
     case "--dport":

@@ -1,10 +1,10 @@
 /** Parses `nft --json list ruleset` (libnftables-json(5)), where firewalld keeps its rules too. */
 import { z } from "zod";
+import { isInRange } from "../../../../contracts/ip-range";
 import { isRecord } from "../../../command/json";
 import {
   listPacketConntrackStates,
   hasTailscaleForwardMark,
-  isInNetwork,
   matchesInterface,
   negateMatcher,
   simulateJumpToDockerChain,
@@ -154,7 +154,7 @@ function elementContains(element: unknown, value: string | number): boolean {
   if (typeof element === "string") return matchesInterface(`${value}`, element);
   if (!isRecord(element)) return element === value;
   const { prefix, range, elem } = element;
-  if (isRecord(prefix)) return isInNetwork(`${value}`, `${prefix.addr}/${prefix.len}`);
+  if (isRecord(prefix)) return isInRange(`${value}`, `${prefix.addr}/${prefix.len}`);
   if (Array.isArray(range))
     return (
       toComparableNumber(range[0]) <= toComparableNumber(value) &&

@@ -2,7 +2,6 @@
  * Simulates a connection's first packet, or its reply, through netfilter chains. A rule condition that cannot be
  * evaluated is tried as both matching and not matching.
  */
-import { BlockList, isIPv4 } from "node:net";
 
 export interface SimulatedPacket {
   readonly protocol: "tcp" | "udp";
@@ -88,18 +87,6 @@ export function negateMatcher(match: PacketMatcher): PacketMatcher {
     const result = match(packet);
     return result === undefined ? undefined : !result;
   };
-}
-
-/**
- * Returns whether an IPv4 address is in a network.
- * @param network an address, with or without a prefix length
- */
-export function isInNetwork(address: string, network: string): boolean {
-  const [base, length = "32"] = network.split("/");
-  if (!isIPv4(base)) return false;
-  const list = new BlockList();
-  list.addSubnet(base, Number(length));
-  return list.check(address);
 }
 
 /**
