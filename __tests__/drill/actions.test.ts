@@ -8,7 +8,6 @@ import { workerJob } from "../../constructs/jobs/worker";
 import { renderJobJson } from "../../constructs/nomad/render";
 import { loadEnvironment } from "../../environments/load";
 import { buildLeaselessWorkerJob } from "../../lab/drills/job-variants";
-import { WorkerJobOperatorActions } from "../../lab/drills/job-actions";
 import { LabOperatorActions } from "../../lab/drills/lab-actions";
 import { LabFaultInjector } from "../../lab/drills/lab-faults";
 import type { NomadOperatorClient, RegisteredJob } from "../../scripts/systems/nomad/operator";
@@ -105,10 +104,10 @@ class Setting {
     terraform: { apply: async (...args) => (this.done.push(`terraform ${JSON.stringify(args)}`), this.apply()) },
     workerNode: () => "server-1",
     dataDir: "/var/lib/nomad",
-    wait: async () => this.wait(),
+    wait: async (time) => this.wait(time),
     wallClockOffset: () => this.wallAhead(),
   });
-  wait = async (): Promise<void> => undefined;
+  wait = async (_time: { readonly milliseconds: number }): Promise<void> => undefined;
   apply = async (): Promise<void> => undefined;
   /** Reads the clock offset of the worker's container from its file. */
   wallAhead = (): number | undefined =>
@@ -177,26 +176,19 @@ describe("operator actions that the drill applies to the leased worker job and i
   });
 
   test("after deploying a worker version that crashes, the drill waits until Nomad auto-reverts it", async () => {
-    const acts = new LabOperatorActions({
-      jobs: at.jobs,
-      engine: at.engine,
-      terraform: { apply: async () => undefined },
-      workerNode: () => "server-1",
-      dataDir: "/d",
-      wait: async () => void at.registered.set("gvfx-worker", worker),
-      wallClockOffset: () => 0,
-    });
-    await acts.perform("bad-redeploy", at.mark);
+    at.wait = async () => void at.registered.set("gvfx-worker", worker);
+    await at.acts.perform("bad-redeploy", at.mark);
     // If the version were not reverted, the event would include the time waited.
     expect(at.marks).toEqual([expect.stringMatching(/^action: /), expect.stringMatching(/^seen: \D+$/)]);
   });
 
   test("a crashing version that is not reverted in time fails the case", async () => {
     const clock = install({ toFake: ["Date"] });
-    const wait = async ({ milliseconds }: { readonly milliseconds: number }) => void clock.tick(milliseconds);
-    const actions = new WorkerJobOperatorActions({ jobs: at.jobs, terraform: { apply: async () => undefined }, wait });
+    at.wait = async ({ milliseconds }) => void clock.tick(milliseconds);
     try {
-      await expect(actions.badRedeploy(at.mark)).rejects.toThrow(problem("not-reverted", { job: "gvfx-worker" }));
+      await expect(at.acts.perform("bad-redeploy", at.mark)).rejects.toThrow(
+        problem("not-reverted", { job: "gvfx-worker" }),
+      );
     } finally {
       clock.uninstall();
     }

@@ -16,7 +16,6 @@ const worker = JSON.parse(renderJobJson(workerJob(environment, unpinned))) as Re
 /** Time passes only during a wait; each request takes effect at once. */
 class StageDouble implements CaseSetupContext {
   readonly done: string[] = [];
-  readonly nodes = ["server-1", "server-2"];
   readonly dataNode = "server-1";
   readonly witness = "witness";
   readonly heartbeat = Duration.seconds(10);

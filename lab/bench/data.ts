@@ -4,13 +4,12 @@
  * processes. If bun is on PATH, also imports it into the Convex test double, exports it, and compares the two
  * snapshots.
  */
-import { spawn, spawnSync, type ChildProcess } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { createReadStream, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { performance } from "node:perf_hooks";
-import { setTimeout as pause } from "node:timers/promises";
 import { Size } from "../../contracts/units";
 import type { ConvexAdminAccess } from "../../scripts/systems/convex/access";
 import { computeAdminKey, parseInstanceSecret } from "../../scripts/systems/convex/admin-key";
@@ -20,6 +19,7 @@ import { importSnapshot } from "../../migration/systems/convex-import";
 import { ConvexInstance } from "../../scripts/systems/convex/instance";
 import { writeDataset } from "../dataset/write";
 import { createTerminalProgress } from "../../scripts/command/progress";
+import { pollUntil } from "../../scripts/command/poll";
 import { diffSnapshots } from "../../migration/snapshot/diff";
 import { validateSnapshot } from "../../migration/snapshot/validate";
 import { request } from "../../scripts/systems/http";
@@ -60,7 +60,7 @@ function convexDoubleAccess(): ConvexAdminAccess {
 
 async function sha256(path: string): Promise<string> {
   const hash = createHash("sha256");
-  for await (const chunk of createReadStream(path)) hash.update(chunk as Buffer);
+  for await (const chunk of createReadStream(path, { highWaterMark: 1 << 20 })) hash.update(chunk as Buffer);
   return hash.digest("hex");
 }
 
@@ -136,12 +136,10 @@ function operationMeasurement(work: string, path: string): Measurement {
 }
 
 /** Returns the seconds that a plain SHA-256 of the file takes: the lower bound for reading and hashing it. */
-function measureSha256Seconds(path: string): number {
-  const script =
-    `const h=require("crypto").createHash("sha256");const s=process.hrtime.bigint();` +
-    `require("fs").createReadStream(${JSON.stringify(path)},{highWaterMark:1<<20}).on("data",d=>h.update(d))` +
-    `.on("end",()=>console.log(Number(process.hrtime.bigint()-s)/1e9))`;
-  return Number(spawnSync(process.execPath, ["-e", script], { encoding: "utf8" }).stdout);
+async function measureSha256Seconds(path: string): Promise<number> {
+  const began = performance.now();
+  await sha256(path);
+  return (performance.now() - began) / 1_000;
 }
 
 async function main(size: Size): Promise<void> {
@@ -149,7 +147,7 @@ async function main(size: Size): Promise<void> {
   try {
     const path = join(folder, "snapshot.zip");
     await writeDataset(path, { seed: 1, bytes: size.bytes, progress: createTerminalProgress(process.stderr) });
-    const hash = measureSha256Seconds(path);
+    const hash = await measureSha256Seconds(path);
     // Keep the faster of two runs: the slower one reflects other load on the machine.
     const [validated] = [operationMeasurement("validate", path), operationMeasurement("validate", path)].sort(
       (a, b) => a.seconds - b.seconds,
@@ -203,7 +201,12 @@ async function measureConvexRoundTrip(path: string, folder: string): Promise<voi
     stdio: ["ignore", "ignore", "inherit"],
   });
   try {
-    await waitForConvex(convex);
+    const { address } = convexDoubleAccess();
+    const probe = () => request(`${address}/version`).catch(() => undefined);
+    const limits = { ms: CONVEX_DOUBLE.startsWithinMs, everyMs: 200 };
+    const answer = await pollUntil(probe, (it) => it?.status === 200 || convex.exitCode !== null, limits);
+    if (answer?.status !== 200)
+      throw new Error(`the Convex test double does not respond at ${address}; its output is above. Is the port free?`);
     const [imported, exported] = [operationMeasurement("import", path), operationMeasurement("export", path)];
     operationMeasurement("compare", path);
     printResults([
@@ -218,26 +221,6 @@ async function measureConvexRoundTrip(path: string, folder: string): Promise<voi
     await new Promise((done) =>
       convex.exitCode === null && convex.signalCode === null ? convex.once("close", done) : done(undefined),
     );
-  }
-}
-
-/**
- * Waits until the Convex test double responds.
- * @throws Error if it exits or does not respond in time
- */
-async function waitForConvex(convex: ChildProcess): Promise<void> {
-  const end = Date.now() + CONVEX_DOUBLE.startsWithinMs;
-  while (
-    !(await request(`${convexDoubleAccess().address}/version`).then(
-      ({ status }) => status === 200,
-      () => false,
-    ))
-  ) {
-    if (Date.now() > end || convex.exitCode !== null)
-      throw new Error(
-        `the Convex test double does not respond at ${convexDoubleAccess().address}; its output is above. Is the port free?`,
-      );
-    await pause(200);
   }
 }
 

@@ -109,7 +109,6 @@ async function removeLabResources(env: Environment, lab: Lab): Promise<string> {
     ".gvfx/lab/ca",
     SSH_FOLDER,
     standaloneTradingCliPath(env),
-    ".gvfx/lab/timings.json",
     join(".gvfx", "plans", env.name),
   ])
     rmSync(left, { recursive: true, force: true });

@@ -1,11 +1,11 @@
 #!/usr/bin/env node
 // Builds the lab's own Docker images: the node, restic, Prometheus and the test doubles. Usage: `node
 // lab/commands/images.mjs [name...]`. Without names, it builds all of them.
-import { spawn, spawnSync } from "node:child_process";
+import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { build } from "esbuild";
 import { bundleFile } from "../../constructs/jobs/runtime-bundle.cjs";
@@ -61,18 +61,17 @@ function contextHash(folder) {
 
 /**
  * Builds an image, unless Docker already has one built from the same context.
- * @param {(line: string) => void} [report] receives the build's output, whose end is also included in any error
  * @param {{ tag?: string, buildArgs?: Record<string, string> }} [variant] a different tag and build arguments, for
  * example for a deliberately faulty version
  * @returns whether the image was built
  */
-export async function buildImage(name, report, { tag = "lab", buildArgs = {} } = {}) {
+async function buildImage(name, { tag = "lab", buildArgs = {} } = {}) {
   const context = await prepareBuildContext(name);
   // Add each base image's build context to this image's content hash, so that changing a base image also rebuilds the
   // images derived from it.
   let contexts = contextHash(context);
   for (const [, base] of readFileSync(join(context, "Dockerfile"), "utf8").matchAll(/^FROM gvfx-lab\/([\w-]+):lab/gm)) {
-    await buildImage(base, report);
+    await buildImage(base);
     contexts += contextHash(join(context, "..", base));
   }
   const image = `gvfx-lab/${name}:${tag}`;
@@ -83,8 +82,7 @@ export async function buildImage(name, report, { tag = "lab", buildArgs = {} } =
     { encoding: "utf8" },
   );
   if (present.status === 0 && present.stdout.trim() === hash) return false;
-  const output = [];
-  const child = spawn(
+  const { status, stdout, stderr, error } = spawnSync(
     "docker",
     [
       "build",
@@ -95,40 +93,31 @@ export async function buildImage(name, report, { tag = "lab", buildArgs = {} } =
       image,
       context,
     ],
-    { stdio: ["ignore", "pipe", "pipe"] },
+    { encoding: "utf8", maxBuffer: Infinity },
   );
-  for (const stream of [child.stdout, child.stderr]) {
-    stream.setEncoding("utf8");
-    stream.on("data", (text) => {
-      output.push(text);
-      if (report) for (const line of text.split("\n")) if (line.trim()) report(line);
-    });
-  }
-  const code = await new Promise((done, failed) => child.once("error", failed).once("close", done));
-  if (code !== 0)
+  if (error) throw error;
+  if (status !== 0)
     throw new Error(
-      `docker build of ${image} failed (context ${context}):\n${output.join("").trim().split("\n").slice(-30).join("\n")}`,
+      `docker build of ${image} failed (context ${context}):\n${(stdout + stderr).trim().split("\n").slice(-30).join("\n")}`,
     );
   return true;
 }
 
-if (process.argv[1] && import.meta.url === pathToFileURL(process.argv[1]).href) {
-  // --tag and --build-arg KEY=VALUE build a variant of an image, for example a deliberately faulty version.
-  const { values, positionals } = parseArgs({
-    allowPositionals: true,
-    options: { tag: { type: "string", default: "lab" }, "build-arg": { type: "string", multiple: true, default: [] } },
+// --tag and --build-arg KEY=VALUE build a variant of an image, for example a deliberately faulty version.
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { tag: { type: "string", default: "lab" }, "build-arg": { type: "string", multiple: true, default: [] } },
+});
+const buildArgs = Object.fromEntries(
+  values["build-arg"].map((pair) => [pair.slice(0, pair.indexOf("=")), pair.slice(pair.indexOf("=") + 1)]),
+);
+for (const name of positionals.length > 0 ? positionals : LAB_IMAGES) {
+  const started = Date.now();
+  const built = await buildImage(name, { tag: values.tag, buildArgs }).catch((error) => {
+    console.error(`gvfx-lab/${name}:${values.tag}  ${error.message}`);
+    process.exit(1);
   });
-  const buildArgs = Object.fromEntries(
-    values["build-arg"].map((pair) => [pair.slice(0, pair.indexOf("=")), pair.slice(pair.indexOf("=") + 1)]),
+  console.log(
+    `gvfx-lab/${name}:${values.tag}  ${built ? `built in ${((Date.now() - started) / 1000).toFixed(1)} s` : "as it was"}`,
   );
-  for (const name of positionals.length > 0 ? positionals : LAB_IMAGES) {
-    const started = Date.now();
-    const built = await buildImage(name, undefined, { tag: values.tag, buildArgs }).catch((error) => {
-      console.error(`gvfx-lab/${name}:${values.tag}  ${error.message}`);
-      process.exit(1);
-    });
-    console.log(
-      `gvfx-lab/${name}:${values.tag}  ${built ? `built in ${((Date.now() - started) / 1000).toFixed(1)} s` : "as it was"}`,
-    );
-  }
 }

@@ -16,7 +16,6 @@ import {
 } from "./app-source";
 import { TESTED_TAGS } from "../../contracts/images";
 import { showNotice } from "../../scripts/command/notices";
-import { replaceFile } from "../../scripts/systems/replace-file";
 import { seedExistingCluster } from "./existing-cluster";
 import { checkLabPrerequisites } from "./prerequisites";
 import { LabRegistry } from "./registry";
@@ -55,8 +54,6 @@ interface LabDeployOptions {
   readonly terminal: boolean;
   readonly write: (line: string) => void;
 }
-
-const STEP_TIMINGS_FILE = ".gvfx/lab/timings.json";
 
 /**
  * Builds and deploys the lab.
@@ -232,10 +229,7 @@ export async function deployLab(
   ];
   const steps: ProcedureStepSequence = [...prepare, synth, ...(lab.existing ? existing : platform)];
   const reporter = terminal ? await createLiveStepListReporter(steps) : createLogReporter(write);
-  const timings = await runProcedure({ steps }, { reporter });
-  mkdirSync(".gvfx/lab", { recursive: true });
-  replaceFile(STEP_TIMINGS_FILE, `${JSON.stringify(timings, null, 2)}\n`);
-  return timings;
+  return runProcedure({ steps }, { reporter });
 }
 
 /** Returns the names of the lab images that are built from this repository. */

@@ -33,7 +33,7 @@ export async function generateDocsPages(program: Command): Promise<GeneratedDocs
     await import("./reference-environment");
   const env = productionExample();
   const record = readLastDrillResults();
-  const worker = renderWorkerPage(env);
+  const worker = renderWorkerPage(env, record);
   const outdir = mkdtempSync(join(tmpdir(), "gvfx-docs-"));
   try {
     synthesize(env, outdir);

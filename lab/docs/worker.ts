@@ -13,9 +13,6 @@ import type { TimingGuaranteeId } from "../drills/result";
 import { WORKER_SETTING_ROWS } from "./worker-settings";
 
 export const WORKER_PAGE_PATH = "docs/design/worker.md";
-/** The report that `gvfx drill singleton` writes. */
-const DRILL_REPORT_PATH = "docs/drill.json";
-
 const marginSchema = z.object({
   /** The longest duration that the drill measured for this interval, in milliseconds. */
   measuredMs: z.number().nonnegative(),
@@ -25,17 +22,6 @@ const marginSchema = z.object({
 });
 export const drillTimingMarginsSchema = z.object({ margins: z.record(z.string(), marginSchema) });
 type Margins = z.infer<typeof drillTimingMarginsSchema>["margins"];
-
-/** Reads the timing margins that the last drill measured. Returns an empty object if there is no report. */
-export function readDrillTimingMargins(file = DRILL_REPORT_PATH): Margins {
-  let text: string;
-  try {
-    text = readFileSync(file, "utf8");
-  } catch {
-    return {};
-  }
-  return drillTimingMarginsSchema.parse(JSON.parse(text)).margins;
-}
 
 /**
  * The intervals that the singleton drill measures to verify the worker lease's timing constraints, each as start event,
@@ -55,7 +41,7 @@ const MEASURED_INTERVALS: Readonly<
 };
 
 /** Renders the worker page's tables, keyed by marker name. */
-export function renderWorkerPageTables(environments: readonly Environment[], margins: Margins): Record<string, string> {
+export function renderWorkerPageTables(env: Environment, margins: Margins): Record<string, string> {
   return {
     promises: formatMarkdownTable(
       ["id", "interval", "limit", "longest measured"],
@@ -71,23 +57,15 @@ export function renderWorkerPageTables(environments: readonly Environment[], mar
       Object.entries(MEASURED_INTERVALS).map(([id, cells]) => [`\`${id}\``, ...cells, formatMeasurement(margins[id])]),
     ),
     settings: formatMarkdownTable(
-      ["setting", ...environments.map(({ name }) => name), "where", "why"],
-      WORKER_SETTING_ROWS.map((row) => [
-        row.name,
-        ...environments.map((env) => row.value(env)),
-        `\`${row.where}\``,
-        row.why,
-      ]),
+      ["setting", "example", "where", "why"],
+      WORKER_SETTING_ROWS.map((row) => [row.name, row.value(env), `\`${row.where}\``, row.why]),
     ),
     inequalities: formatMarkdownTable(
-      ["id", "inequality", ...environments.map(({ name }) => `${name}: margin`), "minimum margin", "why", "source"],
+      ["id", "inequality", "example: margin", "minimum margin", "why", "source"],
       LEASE_TIMING_INEQUALITIES.map((inequality) => [
         `\`${inequality.id}\` (${inequality.kind})`,
         inequality.statement,
-        ...environments.map(
-          (env) =>
-            `${inequality.left(env)} ≤ ${inequality.right(env)}: ${Duration.ms(inequalityMarginMs(inequality, env))}`,
-        ),
+        `${inequality.left(env)} ≤ ${inequality.right(env)}: ${Duration.ms(inequalityMarginMs(inequality, env))}`,
         `${inequality.atLeast}`,
         inequality.why,
         inequality.source,
@@ -130,10 +108,11 @@ export function replaceTablesBetweenMarkers(
   }, page);
 }
 
-/** @param example the environment whose values the tables show. The lab uses the same values. */
-export function renderWorkerPage(example: Environment): string {
-  return replaceTablesBetweenMarkers(
-    readFileSync(WORKER_PAGE_PATH, "utf8"),
-    renderWorkerPageTables([{ ...example, name: "example" }], readDrillTimingMargins()),
-  );
+/**
+ * @param example the environment whose values the tables show. The lab uses the same values.
+ * @param record the summary of the last recorded drill
+ */
+export function renderWorkerPage(example: Environment, record?: unknown): string {
+  const margins = record ? drillTimingMarginsSchema.parse(record).margins : {};
+  return replaceTablesBetweenMarkers(readFileSync(WORKER_PAGE_PATH, "utf8"), renderWorkerPageTables(example, margins));
 }

@@ -19,8 +19,6 @@ export interface CaseSetupContext {
     NomadOperatorClient,
     "servers" | "transferLeadership" | "register" | "job" | "close" | "open" | "stopAllocation"
   >;
-  /** Names of the app nodes. */
-  readonly nodes: readonly string[];
   readonly dataNode: string;
   readonly witness: string;
   /** Longest time between two Nomad heartbeats of a node. */

@@ -1,12 +1,10 @@
 /** Sets the wall clock in the drill's worker containers an hour ahead, then an hour behind, then back to normal. */
-import { JOBS } from "../../contracts/services";
 import { ProblemError } from "../../contracts/problem";
 import { Duration } from "../../contracts/units";
 import { sh } from "../../contracts/shell";
 import type { OperatorActionDependencies } from "./action-dependencies";
 import { FAKETIME_CLOCK_FILE } from "./job-variants";
 import type { TimelineEventRecorder } from "./drill-lab";
-import { WORKER_WITHOUT_LEASE_JOB_ID } from "./tick-record";
 
 const HOUR_SECONDS = 3_600;
 /**
@@ -17,16 +15,11 @@ const CLOCK_OFFSET_DURATION = Duration.seconds(12);
 /** Tolerance for the measured clock offset, because the host's own clock may be adjusted meanwhile. */
 const CLOCK_OFFSET_TOLERANCE = Duration.minutes(1);
 
-type ClockJumpDependencies = Pick<
-  OperatorActionDependencies,
-  "jobs" | "engine" | "dataDir" | "wait" | "wallClockOffset"
->;
-
 /**
  * Applies each clock offset in turn.
  * @throws Error when the worker's clock does not change, because the case would then test nothing
  */
-export async function injectClockJumps(at: ClockJumpDependencies, mark: TimelineEventRecorder): Promise<void> {
+export async function injectClockJumps(at: OperatorActionDependencies, mark: TimelineEventRecorder): Promise<void> {
   const before = at.wallClockOffset();
   for (const [seconds, what] of [
     [HOUR_SECONDS, "an hour ahead"],
@@ -50,8 +43,8 @@ export async function injectClockJumps(at: ClockJumpDependencies, mark: Timeline
  * Shifts the workers' wall clocks by writing their libfaketime offset files. Writes from the node, so that no foreign
  * process appears in a container that the lease wrapper supervises.
  */
-async function setClocks({ jobs, engine, dataDir }: ClockJumpDependencies, seconds: number): Promise<void> {
-  const tasks = [...(await jobs.tasks(JOBS.worker)), ...(await jobs.tasks(WORKER_WITHOUT_LEASE_JOB_ID))];
+async function setClocks({ jobs, engine, dataDir }: OperatorActionDependencies, seconds: number): Promise<void> {
+  const tasks = await jobs.tasksOfBoth();
   await Promise.all(
     tasks.map(({ allocation, node }) =>
       engine.text([

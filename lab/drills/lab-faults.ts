@@ -134,7 +134,7 @@ export class LabFaultInjector {
 
   /** Kills the main process of each worker container: the lease wrapper if there is one, otherwise the worker. */
   private async killMainProcesses(mark: TimelineEventRecorder): Promise<void> {
-    const tasks = await this.listWorkerTasks();
+    const tasks = await this.jobs.tasksOfBoth();
     await Promise.all(
       tasks.map(async ({ job, node, container }) => {
         const pid = findMainProcessId(
@@ -156,10 +156,6 @@ export class LabFaultInjector {
       for (const { node, container } of plain) await this.engine.inside(node.container).call(["unpause", container]);
     };
     return { heal };
-  }
-
-  private async listWorkerTasks() {
-    return [...(await this.jobs.tasks(JOBS.worker)), ...(await this.jobs.tasks(WORKER_WITHOUT_LEASE_JOB_ID))];
   }
 }
 

@@ -136,7 +136,6 @@ export async function openDrillLab(
     running,
     jobs,
     operator,
-    nodes: nodes.map(({ name }) => name),
     dataNode: env.dataPlane.node,
     witness: env.witness.name,
     heartbeat: env.nomad.minHeartbeatTtl.times(2),

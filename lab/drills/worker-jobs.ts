@@ -100,6 +100,10 @@ export class DrillWorkerJobController {
     });
   }
 
+  async tasksOfBoth(): Promise<WorkerTask[]> {
+    return [...(await this.tasks(JOBS.worker)), ...(await this.tasks(WORKER_WITHOUT_LEASE_JOB_ID))];
+  }
+
   async restart(allocation: string): Promise<void> {
     await this.client.restartAllocation(allocation);
   }

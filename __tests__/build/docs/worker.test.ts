@@ -1,5 +1,4 @@
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { WORKER_FAILOVER_GUARANTEES } from "../../../contracts/singleton";
 import { loadEnvironment } from "../../../environments/load";
@@ -7,19 +6,14 @@ import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
 import { LEASE_TIMING_INEQUALITIES } from "../../../environments/singleton/inequalities";
 import { WORKER_SETTING_ROWS } from "../../../lab/docs/worker-settings";
-import {
-  readDrillTimingMargins,
-  replaceTablesBetweenMarkers,
-  renderWorkerPage,
-  renderWorkerPageTables,
-} from "../../../lab/docs/worker";
+import { replaceTablesBetweenMarkers, renderWorkerPage, renderWorkerPageTables } from "../../../lab/docs/worker";
 import { environment } from "../../jobs/support/example-environment";
 import { copyPreviousDrillMeasurements } from "../../../lab/docs/drill";
 
 const root = join(__dirname, "..", "..", "..");
 
 test("the worker docs have a table row for each lease timing inequality and guarantee, even one that was never measured", () => {
-  const { inequalities, promises, margins } = renderWorkerPageTables([environment], {
+  const { inequalities, promises, margins } = renderWorkerPageTables(environment, {
     "dead-after": { measuredMs: 9_120.4, of: 10_000, samples: 7 },
     "hand-over": { measuredMs: 2_100, of: "5 s", samples: 1 },
   });
@@ -32,15 +26,15 @@ test("the worker docs have a table row for each lease timing inequality and guar
   expect(inequalities + promises + margins).not.toContain("undefined");
 });
 
-test("the worker docs show lease settings and timing margins in a separate table column for each environment", () => {
+test("the worker docs show the environment's lease settings and timing margins", () => {
   const slow = parseEnvironment("slow", {
     ...production,
     name: "slow",
     lease: { ...production.lease, lockDelay: "14s" },
   });
-  const { inequalities, settings } = renderWorkerPageTables([environment, slow], {});
-  expect(inequalities).toContain("| lease.deadAfter ≤ lease.lockDelay | 10s ≤ 12s: 2s | 10s ≤ 14s: 4s | 1s |");
-  expect(settings).toContain("| lease.lockDelay | 12s | 14s |");
+  const { inequalities, settings } = renderWorkerPageTables(slow, {});
+  expect(inequalities).toContain("| lease.deadAfter ≤ lease.lockDelay | 10s ≤ 14s: 4s | 1s |");
+  expect(settings).toContain("| lease.lockDelay | 14s |");
 });
 
 test("the settings table in the worker docs lists every lease.* field, and each row refers to an existing source file", () => {
@@ -53,9 +47,7 @@ test("the settings table in the worker docs lists every lease.* field, and each 
 });
 
 test("the lab environment and the example environment produce identical lease tables in the worker docs", () => {
-  expect(renderWorkerPageTables([{ ...loadEnvironment("lab"), name: "" }], {})).toEqual(
-    renderWorkerPageTables([{ ...environment, name: "" }], {}),
-  );
+  expect(renderWorkerPageTables(loadEnvironment("lab"), {})).toEqual(renderWorkerPageTables(environment, {}));
 });
 
 test("regenerating a page's tables replaces only the text between the marker comments, and throws if the markers are missing", () => {
@@ -67,21 +59,10 @@ test("regenerating a page's tables replaces only the text between the marker com
   expect(renderWorkerPage(environment)).toContain("## Limits of the guarantee");
 });
 
-test("measured timing margins are read from a drill's JSON report; a missing report yields none, and a malformed one throws", () => {
-  const folder = mkdtempSync(join(tmpdir(), "gvfx-drill-"));
-  try {
-    const file = join(folder, "drill.json");
-    expect(readDrillTimingMargins(file)).toEqual({});
-    writeFileSync(
-      file,
-      JSON.stringify({ margins: { "take-over": { measuredMs: 33_400, of: 34_000, samples: 3 } }, environment: "lab" }),
-    );
-    expect(readDrillTimingMargins(file)).toEqual({ "take-over": { measuredMs: 33_400, of: 34_000, samples: 3 } });
-    writeFileSync(file, JSON.stringify({ margins: { "take-over": { measuredMs: "33 s" } } }));
-    expect(() => readDrillTimingMargins(file)).toThrow();
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+test("the worker docs show the margins of a recorded drill, and a malformed record throws", () => {
+  const margins = { "take-over": { measuredMs: 33_400, of: 34_000, samples: 3 } };
+  expect(renderWorkerPage(environment, { margins })).toContain("33.4 s against 34 s (3 samples)");
+  expect(() => renderWorkerPage(environment, { margins: { "take-over": { measuredMs: "33 s" } } })).toThrow();
 });
 
 test("without a drill report, regenerating the worker docs keeps the earlier measurements and shows the new lease settings", () => {
@@ -96,7 +77,7 @@ test("without a drill report, regenerating the worker docs keeps the earlier mea
   });
   const render = (...args: Parameters<typeof renderWorkerPageTables>) =>
     Object.values(renderWorkerPageTables(...args)).join("\n");
-  const previous = render([environment], margins);
+  const previous = render(environment, margins);
   for (const text of [previous, previous.replaceAll("\n", "\r\n")])
-    expect(copyPreviousDrillMeasurements(render([slow], {}), text)).toBe(render([slow], margins));
+    expect(copyPreviousDrillMeasurements(render(slow, {}), text)).toBe(render(slow, margins));
 });

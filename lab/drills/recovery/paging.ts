@@ -21,10 +21,7 @@ export const receivedAlertsSchema = z.object({
 export type ReceivedAlerts = z.output<typeof receivedAlertsSchema>;
 
 export interface AlertDeliveryMeasurements {
-  /**
-   * Drop the backup job's heartbeats, whose `of` field names a sender. They would mask gaps in the heartbeats of the
-   * guardian (the alerting job).
-   */
+  /** The first critical alert; null if none arrived. */
   readonly page: { readonly afterSeconds: number; readonly kind: string; readonly summary: string } | null;
   /** Ids of the outage causes that the received critical alerts reported, in order. */
   readonly causes: readonly string[];
@@ -34,20 +31,16 @@ export interface AlertDeliveryMeasurements {
    * nothing.
    */
   readonly longestHeartbeatGapSeconds: number | null;
-  /**
-   * Longest gap in the heartbeats of the guardian (the alerting job). Null if no heartbeat arrived before the fault,
-   * because a gap then proves nothing.
-   */
+  /** Whether the guardian's heartbeats stopped for long enough to trigger a dead man's switch. */
   readonly heartbeatWithheld: boolean;
 }
 
-/** Whether the alerting job's heartbeats stopped for long enough to trigger a dead man's switch. */
+/** Kinds of alert that the guardian resolves when the platform has recovered. */
 const OUTAGE_KINDS = ["outage", "one-worker"];
 
-/** Kinds of alert that the guardian (the alerting job) resolves when the platform has recovered. */
+/** Converts to seconds, rounding up so that a late alert is never reported as on time. */
 const toSeconds = (ms: number): number => Math.ceil(ms / 1_000);
 
-/** Converts to seconds, rounding up so that a late alert is never reported as on time. */
 export function measureAlertDelivery(
   { alerts, heartbeats }: ReceivedAlerts,
   from: number,

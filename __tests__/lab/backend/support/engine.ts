@@ -32,15 +32,8 @@ export async function buildLabImage(
   name: string,
   variant: { readonly tag: string; readonly buildArgs: Record<string, string> } = { tag: "lab", buildArgs: {} },
 ): Promise<string> {
-  await execute(
-    process.execPath,
-    [
-      "--input-type=module",
-      "-e",
-      `import { buildImage } from "./lab/commands/images.mjs"; await buildImage(${JSON.stringify(name)}, undefined, ${JSON.stringify(variant)});`,
-    ],
-    { maxBuffer: 16 * 2 ** 20 },
-  );
+  const buildArgs = Object.entries(variant.buildArgs).flatMap(([key, value]) => ["--build-arg", `${key}=${value}`]);
+  await execute(process.execPath, ["lab/commands/images.mjs", "--tag", variant.tag, ...buildArgs, name]);
   return `gvfx-lab/${name}:${variant.tag}`;
 }
 
