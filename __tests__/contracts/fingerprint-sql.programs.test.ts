@@ -1,6 +1,6 @@
 /** The restore's table fingerprints, on a real Postgres. */
 import { SERVER_IDENTITY_SQL, TABLE_FINGERPRINTS_SQL } from "../../contracts/fingerprint-sql";
-import { parseFingerprint } from "../../scripts/data/restore/verify/fingerprint";
+import { parseFingerprint } from "../../runtime/restore/fingerprint";
 import { PostgresServer } from "../data/backup/support/postgres-server";
 import { POSTGRES_BIN } from "../data/restore/support/backup-fixture";
 

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { createReadStream, existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { findDanglingReferences, parseObjectReference, type RawObjectReference } from "./object-references";
+import { findDanglingReferences, parseObjectReference, type RawObjectReference } from "../restore/object-references";
 import type { ObjectInventoryLine } from "./objects";
 
 interface ObjectVerification {

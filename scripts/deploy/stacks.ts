@@ -13,7 +13,7 @@ import { mapAddressesToConstructPaths } from "./diff/planner";
 import { listDestructiveChanges, formatDiffText, type StackPlanOutcome } from "./diff/report";
 import { requireExistingState } from "../../constructs/state/former-states";
 import { gvfxInvocation } from "../command/invocation";
-import { settleAll } from "../command/settle";
+import { settleAll } from "../../runtime/shared/settle";
 import { RunFailed } from "../systems/run";
 import { secretStoreName } from "../systems/secret-store";
 import { terraformBinary } from "../systems/terraform/binary";

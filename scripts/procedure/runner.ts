@@ -1,7 +1,7 @@
 /** Runs the steps of every procedure, such as a restore, a rotation or the cutover. */
 import { CommandInterrupted } from "../command/errors";
 import { withInterruptSignal } from "../command/interrupt";
-import { settleAll } from "../command/settle";
+import { settleAll } from "../../runtime/shared/settle";
 import type { StepJournal } from "./journal";
 import { withLocks, type ProcedureLockOptions, type WithLocksCallbackContext } from "./lock-lifetime";
 import type { StepReporter } from "./reporter";

@@ -5,7 +5,7 @@
 import { APP_IMAGE_ROLES } from "../../contracts/images";
 import { CommandInterrupted } from "../command/errors";
 import { errorMessage } from "../command/format";
-import { settleAll } from "../command/settle";
+import { settleAll } from "../../runtime/shared/settle";
 import type { CheckResult } from "../health/acceptance/result";
 import type { StepReporter } from "../procedure/reporter";
 import { runProcedure } from "../procedure/runner";

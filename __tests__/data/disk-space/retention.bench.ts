@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { forecastDisk, REFERENCE_WRITE_RATES, type DiskForecast } from "../../../contracts/disk-forecast";
 import { Duration, Size } from "../../../contracts/units";
 import { SeededRandom } from "../../../lab/dataset/random";
-import type { TableFingerprint } from "../../../scripts/data/restore/verify/fingerprint";
+import type { TableFingerprint } from "../../../runtime/restore/fingerprint";
 import { environment } from "../../jobs/support/example-environment";
 import { BackupNode, type RunCost } from "./support/backup-node";
 import { AcceleratedDatabase, DAY_MS } from "./support/database";

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { setTimeout as pause } from "node:timers/promises";
 import { walArguments } from "../../../constructs/jobs/postgres";
 import { SERVER_IDENTITY_SQL, TABLE_FINGERPRINTS_SQL } from "../../../contracts/fingerprint-sql";
-import { parseFingerprint, type TableFingerprint } from "../../../scripts/data/restore/verify/fingerprint";
+import { parseFingerprint, type TableFingerprint } from "../../../runtime/restore/fingerprint";
 import { environment } from "../../jobs/support/example-environment";
 import { historySkipReason, RELEASES } from "../../support/releases";
 import { PostgresServer } from "../backup/support/postgres-server";

@@ -2,8 +2,8 @@ import {
   chooseRestorePoint,
   requireTargetIsNewestRecoveryPoint,
   type RestorePointSelector,
-} from "../../../scripts/data/restore/select/points";
-import { recoverableRanges, type BackupCatalog } from "../../../scripts/data/restore/select/ranges";
+} from "../../../runtime/restore/points";
+import { recoverableRanges, type BackupCatalog } from "../../../runtime/restore/ranges";
 import type { RestorePoint } from "../../../scripts/data/restore/types";
 import { problem } from "../../command/support/problem";
 import { base, id, listing, live, minute, snapshot, streamSnapshot } from "./support/listings";

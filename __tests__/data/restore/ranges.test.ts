@@ -1,5 +1,5 @@
 import { parseBackupListing } from "../../../scripts/data/restore/select/points-listing";
-import { formatRange, recoverableRanges, type BackupCatalog } from "../../../scripts/data/restore/select/ranges";
+import { formatRange, recoverableRanges, type BackupCatalog } from "../../../runtime/restore/ranges";
 import { problem } from "../../command/support/problem";
 import { base, id, listing, live, minute, snapshot, streamSnapshot } from "./support/listings";
 

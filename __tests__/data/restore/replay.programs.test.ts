@@ -8,7 +8,7 @@ import { join } from "node:path";
 import type { BackupManifest } from "../../../contracts/backup";
 import type { StreamRecoveryPoint } from "../../../contracts/backup-stream";
 import { buildTarLiveBackupStreamScript } from "../../../scripts/data/restore/fetch/fetch";
-import { parseReplayEnd, buildScanWalScript, type WalReplayEnd } from "../../../scripts/data/restore/verify/wal-replay";
+import { parseReplayEnd, buildScanWalScript, type WalReplayEnd } from "../../../runtime/restore/wal-replay";
 import { makeBackup, POSTGRES_BIN, type RunningServer } from "./support/backup-fixture";
 import {
   at,

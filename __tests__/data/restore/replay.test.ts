@@ -1,14 +1,11 @@
-import {
-  selectObjectVersions,
-  mergeObjectVersionsIntoInventory,
-} from "../../../scripts/data/restore/verify/object-overlay";
+import { selectObjectVersions, mergeObjectVersionsIntoInventory } from "../../../runtime/restore/object-overlay";
 import { planRestore } from "../../../scripts/data/restore/plan/plan";
 import {
   inPlaceRestoreCommandLine,
   type BackupStreamReplayRange,
   type RestorePlan,
 } from "../../../scripts/data/restore/types";
-import { parseBackupStreamPosition, parseReplayEnd } from "../../../scripts/data/restore/verify/wal-replay";
+import { parseBackupStreamPosition, parseReplayEnd } from "../../../runtime/restore/wal-replay";
 import { facts, FOLDER, manifest, node, POINT, request } from "./support/facts";
 
 const TO = new Date("2026-11-26T04:00:00Z");

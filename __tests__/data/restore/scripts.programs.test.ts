@@ -13,7 +13,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { buildHashFilesScript, parseHashes, buildReadFileScript } from "../../../scripts/data/restore/verify/files";
+import { buildHashFilesScript, parseHashes, buildReadFileScript } from "../../../runtime/restore/files";
 import { buildPrepareFolderCommands } from "../../../scripts/data/restore/fetch/fetch";
 import { wrapRemoteShellScript } from "../../../scripts/data/restore/node/shell";
 import {

@@ -7,9 +7,9 @@ import {
   parseObjectInventory,
   findPostgresFileProblems,
   type FolderFileHashes,
-} from "../../../scripts/data/restore/verify/files";
-import { findDanglingReferences, type ObjectStoreReference } from "../../../runtime/backup/object-references";
-import { parseFingerprint } from "../../../scripts/data/restore/verify/fingerprint";
+} from "../../../runtime/restore/files";
+import { findDanglingReferences, type ObjectStoreReference } from "../../../runtime/restore/object-references";
+import { parseFingerprint } from "../../../runtime/restore/fingerprint";
 import { parseManifests } from "../../../scripts/data/restore/select/points-listing";
 import { parseNodeFacts } from "../../../scripts/data/restore/plan/node-facts";
 import { formatDockerEnvFile, wrapRemoteShellScript } from "../../../scripts/data/restore/node/shell";

@@ -1,6 +1,6 @@
 /** The steps that export the data, validate it, import it, and verify that the copy is identical. */
 import { rm } from "node:fs/promises";
-import { settleAll } from "../../../scripts/command/settle";
+import { settleAll } from "../../../runtime/shared/settle";
 import { leavePostgresImportMode, withPostgresImportMode } from "../../convex/import-mode";
 import type { SnapshotTableSummary, TableDiff } from "../../snapshot/types";
 import { createDataMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";

@@ -12,7 +12,7 @@ import type { CommandIo } from "../../command/io";
 import { gvfxInvocation } from "../../command/invocation";
 import { declareModes, DryRunOption } from "../../command/modes";
 import type { Connection } from "../../systems/connection";
-import { RESTORED_DATA_DEFECT_KINDS } from "./verify/damage";
+import { RESTORED_DATA_DEFECT_KINDS } from "../../../runtime/restore/damage";
 import { discardRestoreFolders, startJobsAfterRestore, undoInPlaceRestore } from "./actions/follow-up-actions";
 import { printLiveDatabaseFingerprint } from "./actions/fingerprint-action";
 import { printBackupList } from "./actions/list-action";

@@ -3,10 +3,10 @@
  * steps.
  */
 import type { BackupManifest, InventoryLine } from "../../../contracts/backup";
-import type { RestoredDataDefect } from "./verify/damage";
-import type { DatabaseFingerprint } from "./verify/fingerprint";
+import type { RestoredDataDefect } from "../../../runtime/restore/damage";
+import type { DatabaseFingerprint } from "../../../runtime/restore/fingerprint";
 import type { RestoreStep } from "./types";
-import type { CommitsAfterLastRecoveryPoint, WalReplayEnd } from "./verify/wal-replay";
+import type { CommitsAfterLastRecoveryPoint, WalReplayEnd } from "../../../runtime/restore/wal-replay";
 
 /** Result of verifying a base backup's restored files. */
 export interface RestoredFilesVerificationResult {

@@ -1,6 +1,6 @@
 /** Executes a restore plan as a procedure. No running job is touched until the restored data is verified. */
 import type { Duration } from "../../../contracts/units";
-import { findDanglingReferences } from "../../../runtime/backup/object-references";
+import { findDanglingReferences } from "../../../runtime/restore/object-references";
 import { CommandInterrupted } from "../../command/errors";
 import type { ProgressReporter } from "../../command/progress";
 import type { ProcedureEndState, ProcedureLockOptions } from "../../procedure/lock-lifetime";
@@ -8,15 +8,19 @@ import { createProgressBarReporter } from "../../procedure/reporter";
 import { runProcedure, type Procedure } from "../../procedure/runner";
 import type { ProcedureStepSequence } from "../../procedure/step";
 import { describeRestoreFailure, SHUTDOWN_STEPS_BEFORE_VOLUME_SWAP, listStepsToResumeTrading } from "./actions/advice";
-import { formatAcceptDamageOption, type RestoredDataDefect, type RestoredDataDefectKind } from "./verify/damage";
-import { findRestoredServerProblems } from "./verify/fingerprint";
+import {
+  formatAcceptDamageOption,
+  type RestoredDataDefect,
+  type RestoredDataDefectKind,
+} from "../../../runtime/restore/damage";
+import { findRestoredServerProblems } from "../../../runtime/restore/fingerprint";
 import type {
   DatabaseVerificationResult,
   RestoredFilesVerificationResult,
   RestoreOperations,
   BackupStreamVerificationResult,
 } from "./operations";
-import { VerificationFailed } from "./verification-failed";
+import { VerificationFailed } from "../../../runtime/restore/verification-failed";
 import { inPlaceRestoreCommandLine, type RestorePlan, type RestoreStep } from "./types";
 
 /**

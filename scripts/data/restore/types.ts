@@ -1,7 +1,11 @@
 /** The types of a restore: recovery points, facts about nodes and jobs, requests and plans. */
 import type { BackupManifest } from "../../../contracts/backup";
 import { hostVolume, STATEFUL_JOBS } from "../../../contracts/volumes";
-import { formatAcceptDamageOption, type RestoredDataDefect, type RestoredDataDefectKind } from "./verify/damage";
+import {
+  formatAcceptDamageOption,
+  type RestoredDataDefect,
+  type RestoredDataDefectKind,
+} from "../../../runtime/restore/damage";
 
 /** One backup that can be restored. */
 export interface RestorePoint {

@@ -5,7 +5,7 @@ import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { getBackupNode, type Environment } from "../../../environments/schema";
 import { CLOCK_SKEW_FIX_HINT, isInFuture, parsePastTime } from "../../../runtime/shared/clock-skew";
-import { formatRange } from "../../data/restore/select/ranges";
+import { formatRange } from "../../../runtime/restore/ranges";
 import type { SuggestedCommandLines } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";
 import { formatBytes, formatDuration } from "../../command/format";

@@ -26,7 +26,7 @@ import {
 } from "../../../runtime/guardian/rehearsals";
 import { formatDuration, formatTable } from "../../command/format";
 import { gvfxInvocation } from "../../command/invocation";
-import { settleAll } from "../../command/settle";
+import { settleAll } from "../../../runtime/shared/settle";
 import type { SuggestedCommandLines } from "../../systems/connection";
 import type { NomadClient } from "../../systems/nomad/client";
 import { type ObservedPlatform, type QueryResult, type StatusProblem } from "./report";

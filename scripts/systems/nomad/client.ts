@@ -6,7 +6,7 @@ import { findLastFinishedPeriodicRuns, type FinishedPeriodicJobRun } from "../..
 import { findOomKills, formatOomKill, type OomKill } from "../../../runtime/guardian/oom-kills";
 import type { SystemJobRollout } from "../../../runtime/shared/version-skew";
 import { shareInFlight } from "../../command/concurrency";
-import { settleAll } from "../../command/settle";
+import { settleAll } from "../../../runtime/shared/settle";
 import { NomadApi, parseBody, type NomadEndpoint } from "./api";
 import { allocationsSchema, deploymentSchema, nodesSchema, variableSchema, formatTaskEvent } from "./schemas";
 

@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import { APP_DATABASE, BACKUP_ROLE, toConvexDatabaseName, walArguments } from "../../../../constructs/jobs/postgres";
 import { REFERENCE_WRITE_RATES } from "../../../../contracts/disk-forecast";
 import { quoteShellWord } from "../../../../contracts/shell";
-import { parseFingerprint, type TableFingerprint } from "../../../../scripts/data/restore/verify/fingerprint";
+import { parseFingerprint, type TableFingerprint } from "../../../../runtime/restore/fingerprint";
 import { SERVER_IDENTITY_SQL, TABLE_FINGERPRINTS_SQL } from "../../../../contracts/fingerprint-sql";
 import { environment } from "../../../jobs/support/example-environment";
 import { POSTGRES_BIN as DEBIAN_POSTGRES_BIN } from "../../restore/support/backup-fixture";

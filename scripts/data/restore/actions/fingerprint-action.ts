@@ -5,7 +5,7 @@ import { toConvexDatabaseName } from "../../../../constructs/jobs/postgres";
 import { runScript } from "../../../systems/ssh";
 import type { RestoreCommandContext } from "../context";
 import { buildLiveDatabaseFingerprintScript } from "../verify/database";
-import { parseFingerprint } from "../verify/fingerprint";
+import { parseFingerprint } from "../../../../runtime/restore/fingerprint";
 
 export async function printLiveDatabaseFingerprint(
   { env, access, signal, progress, json, write }: RestoreCommandContext,

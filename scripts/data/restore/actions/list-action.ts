@@ -1,9 +1,9 @@
 /** `gvfx data backups`: prints the recoverable time ranges, the backup lag, and the base backups. */
 import { formatColumns, formatDuration, pluralize } from "../../../command/format";
 import type { RestoreCommandContext } from "../context";
-import { findNewestRestorePoint } from "../select/points";
+import { findNewestRestorePoint } from "../../../../runtime/restore/points";
 import { findBackups, readManifests } from "../select/points-source";
-import { formatRange, recoverableRanges } from "../select/ranges";
+import { formatRange, recoverableRanges } from "../../../../runtime/restore/ranges";
 import { FUTURE_RECOVERY_POINT_WARNING } from "./report";
 import { formatRestorePoints } from "./format-restore";
 import { recoveryTargetTime } from "../types";

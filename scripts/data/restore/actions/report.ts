@@ -1,12 +1,16 @@
 /** Builds a restore's report: the counts and hashes of the restored data, and the timings. */
 import type { BackupManifest } from "../../../../contracts/backup";
 import type { Environment } from "../../../../environments/schema";
-import { formatAcceptDamageOption, type RestoredDataDefect, type RestoredDataDefectKind } from "../verify/damage";
-import type { TableFingerprint } from "../verify/fingerprint";
-import { summarizeBuckets } from "../verify/object-overlay";
+import {
+  formatAcceptDamageOption,
+  type RestoredDataDefect,
+  type RestoredDataDefectKind,
+} from "../../../../runtime/restore/damage";
+import type { TableFingerprint } from "../../../../runtime/restore/fingerprint";
+import { summarizeBuckets } from "../../../../runtime/restore/object-overlay";
 import type { RestoreResult, RestoreStepResult } from "../procedure";
 import type { BackupStreamReplayRange, RestoreMode, RestorePlan } from "../types";
-import type { WalCommit } from "../verify/wal-replay";
+import type { WalCommit } from "../../../../runtime/restore/wal-replay";
 
 /** Time by which a scheduled backup may start late, because of Nomad's scheduling and image pulls. */
 const START_DELAY_ALLOWANCE_SECONDS = 60;

@@ -12,15 +12,23 @@ import { takeClaimOrAskToContinueWithout } from "../../../procedure/open-claims"
 import { replaceFile } from "../../../systems/replace-file";
 import { createRestoreRunWithNodeLock } from "../node/owner-mutex";
 import type { RestoreCommandContext } from "../context";
-import { FAR_FUTURE_RECOVERY_TIME } from "../select/clock-step";
-import { parseAcceptDamageOption, type RestoredDataDefect, type RestoredDataDefectKind } from "../verify/damage";
+import { FAR_FUTURE_RECOVERY_TIME } from "../../../../runtime/restore/clock-step";
+import {
+  parseAcceptDamageOption,
+  type RestoredDataDefect,
+  type RestoredDataDefectKind,
+} from "../../../../runtime/restore/damage";
 import { matchPostgresImage, type PostgresImageMatch } from "../plan/postgres-image";
 import { RESTORE_CONSUL_LOCK_ID, runRestore } from "../procedure";
 import { maxRestoreDowntime, type RestoreJobClient } from "../swap/jobs";
 import { inspectJobs, inspectNodes } from "../plan/inspection";
 import { parseTimeOrAge, parseRecoveryTime } from "./time-options";
 import { planRestore } from "../plan/plan";
-import { chooseRestorePoint, requireTargetIsNewestRecoveryPoint, type RestorePointSelector } from "../select/points";
+import {
+  chooseRestorePoint,
+  requireTargetIsNewestRecoveryPoint,
+  type RestorePointSelector,
+} from "../../../../runtime/restore/points";
 import { findBackups, readManifests } from "../select/points-source";
 import { findRestoreRecord, listVerifiedRestoreRecords } from "../verify/record";
 import { isRecoveryPointTooOld, buildRestoreReport, type RestoreReport } from "./report";

@@ -1,7 +1,7 @@
 /** Copies the images, the base backup and the later WAL and objects to the restore's target node. */
 import pRetry from "p-retry";
 import { STREAM_SNAPSHOT_PATHS } from "../../../../contracts/backup-stream";
-import { settleAll } from "../../../command/settle";
+import { settleAll } from "../../../../runtime/shared/settle";
 import { streamBetweenNodes } from "../../../systems/ssh-stream";
 import { isPathMissingInSnapshot, isRepositoryFileMissing } from "../../../systems/restic";
 import {

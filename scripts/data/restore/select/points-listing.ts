@@ -13,9 +13,9 @@ import { VOLUME_SNAPSHOT_TAG } from "../../../../contracts/service-volumes";
 import { JOBS } from "../../../../contracts/services";
 import { quoteShellWord, sh } from "../../../../contracts/shell";
 import { hostVolume } from "../../../../contracts/volumes";
-import { parseClockStep } from "./clock-step";
+import { parseClockStep } from "../../../../runtime/restore/clock-step";
 import { resticRepositoryFolder } from "../plan/node-facts";
-import type { BaseBackup, BackupCatalog, BackupStreamSource } from "./ranges";
+import type { BaseBackup, BackupCatalog, BackupStreamSource } from "../../../../runtime/restore/ranges";
 import {
   resticDockerCommand,
   buildResticSecretFiles,

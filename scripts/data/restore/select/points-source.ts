@@ -4,7 +4,7 @@ import { Duration } from "../../../../contracts/units";
 import { errorMessage } from "../../../command/format";
 import { runScript, SshFailure } from "../../../systems/ssh";
 import type { RestoreCommandContext } from "../context";
-import { findNewestRestorePoint, MAX_LIVE_BACKUP_STREAM_LAG } from "./points";
+import { findNewestRestorePoint, MAX_LIVE_BACKUP_STREAM_LAG } from "../../../../runtime/restore/points";
 import {
   buildListBackupsScript,
   buildPrintManifestsScript,

@@ -5,7 +5,7 @@ import { DATA_PLANE_JOBS, JOBS, listAppDataWriterJobs } from "../../../../contra
 import { Duration } from "../../../../contracts/units";
 import { statefulHealthyDeadline } from "../../../../constructs/jobs/stateful";
 import { pollUntil } from "../../../command/poll";
-import { settleAll } from "../../../command/settle";
+import { settleAll } from "../../../../runtime/shared/settle";
 import { NomadApi, type NomadEndpoint } from "../../../systems/nomad/api";
 import { NomadOperatorClient, type RegisteredJob } from "../../../systems/nomad/operator";
 import type { Environment } from "../../../../environments/schema";

@@ -7,9 +7,9 @@ import {
 import { loadShellScript } from "../../../../constructs/shell-script";
 import { quoteShellWord, sh, shellCode } from "../../../../contracts/shell";
 import { buildPostgresContainerLookupScript } from "../../../systems/platform-postgres";
-import { parseFingerprint } from "./fingerprint";
+import { parseFingerprint } from "../../../../runtime/restore/fingerprint";
 import type { DatabaseVerificationResult } from "../operations";
-import { VerificationFailed } from "../verification-failed";
+import { VerificationFailed } from "../../../../runtime/restore/verification-failed";
 import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "../node/shell";
 import {
   CONVEX_FINGERPRINT_SQL,
@@ -17,7 +17,7 @@ import {
   TABLE_FINGERPRINTS_SQL,
 } from "../../../../contracts/fingerprint-sql";
 import { DATABASE_URI_SQL, quoteSqlLiteral } from "../../../../contracts/sql";
-import type { WalReplayEnd } from "./wal-replay";
+import type { WalReplayEnd } from "../../../../runtime/restore/wal-replay";
 
 /**
  * Timeout for Postgres to start on the restored files. Recovery replays the WAL of up to one base backup interval
@@ -107,7 +107,7 @@ export function buildVerifyDatabaseScript(
   const target = !end ? [] : end.lsn ? [`recovery_target_lsn=${end.lsn}`] : ["recovery_target=immediate"];
   const settings = [...POSTGRES_SETTINGS, ...target].flatMap((setting) => ["-c", setting]);
   return wrapRemoteShellScript(
-    loadShellScript("scripts/data/restore/verify/verify-database.sh", {
+    loadShellScript("constructs/jobs/restore/recover.sh", {
       PG_HBA_RULE,
       STANDBY_SIGNAL: `${volume}/pgdata/standby.signal`,
       RECOVERY_SIGNAL: `${volume}/pgdata/recovery.signal`,

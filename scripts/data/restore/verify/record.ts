@@ -5,7 +5,7 @@
 import { quoteShellWord } from "../../../../contracts/shell";
 import { z } from "zod";
 import { parseBackupManifest } from "../../../../contracts/backup";
-import { RESTORED_DATA_DEFECT_KINDS, type RestoredDataDefectKind } from "./damage";
+import { RESTORED_DATA_DEFECT_KINDS, type RestoredDataDefectKind } from "../../../../runtime/restore/damage";
 import {
   isUnreachableNode,
   restoreFolderSuffix,

@@ -9,7 +9,7 @@ import {
 import { STREAM_FILES } from "../../../../contracts/backup-stream";
 import { CONVEX_BUCKETS } from "../../../../contracts/services";
 import { toConvexDatabaseName } from "../../../../constructs/jobs/postgres";
-import { settleAll } from "../../../command/settle";
+import { settleAll } from "../../../../runtime/shared/settle";
 import { buildVerifyDatabaseScript, parseDatabaseVerification } from "./database";
 import { fetchedBackupStreamFolder } from "../fetch/fetch";
 import {
@@ -23,14 +23,14 @@ import {
   buildReadFileScript,
   extractedBackupFolder,
   type FolderFileHashes,
-} from "./files";
+} from "../../../../runtime/restore/files";
 import {
   selectInventoryObjectsOnDisk,
   selectObjectVersions,
   buildListObjectVersionsScript,
   mergeObjectVersionsIntoInventory,
   buildApplyObjectVersionsScript,
-} from "./object-overlay";
+} from "../../../../runtime/restore/object-overlay";
 import { buildLoadObjectsIntoMinioScript } from "./objects";
 import { type RestoredFilesVerificationResult, type RestoreOperations } from "../operations";
 import { buildMovePgdataScript, buildMarkRestoreVerifiedScript } from "../swap/swap";
@@ -42,7 +42,7 @@ import {
   buildScanTrailingWalScript,
   computeWalReplayEndForCommit,
   parseCommitsAfterRecoveryPoint,
-} from "./wal-replay";
+} from "../../../../runtime/restore/wal-replay";
 import { type SshDependencies, createTargetNodeScriptRunner, requireRestoreCredentials } from "../node/ssh-target";
 
 export function createVerifyOperations(

@@ -1,11 +1,11 @@
 /** Applies the object versions that the continuous backup recorded on top of the base backup's objects. */
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
-import type { BackupManifest, InventoryLine } from "../../../../contracts/backup";
-import { mirroredObjectSchema, type MirroredObject } from "../../../../contracts/backup-stream";
-import { quoteShellWord } from "../../../../contracts/shell";
+import type { BackupManifest, InventoryLine } from "../../contracts/backup";
+import { mirroredObjectSchema, type MirroredObject } from "../../contracts/backup-stream";
+import { quoteShellWord } from "../../contracts/shell";
 import type { FolderFileHashes } from "./files";
-import { wrapRemoteShellScript } from "../node/shell";
+import { wrapRemoteShellScript } from "../../scripts/data/restore/node/shell";
 
 export interface ObjectVersion extends MirroredObject {
   /** Name of the file that holds this version's content. */

@@ -2,7 +2,7 @@
  * Verifies restored files against the backup's manifests: sizes and hashes must match, and no file may be missing or
  * extra.
  */
-import { quoteShellWord, sh } from "../../../../contracts/shell";
+import { quoteShellWord, sh } from "../../contracts/shell";
 import { createHash, type Hash } from "node:crypto";
 import { z } from "zod";
 import {
@@ -10,9 +10,9 @@ import {
   BACKUP_RUN_DATA_FOLDER,
   type BackupManifest,
   type InventoryLine,
-} from "../../../../contracts/backup";
-import { ProblemError } from "../../../../contracts/problem";
-import { wrapRemoteShellScript } from "../node/shell";
+} from "../../contracts/backup";
+import { ProblemError } from "../../contracts/problem";
+import { wrapRemoteShellScript } from "../../scripts/data/restore/node/shell";
 
 /** Path, size and hash of a file on the node's disk. */
 interface HashedFile {

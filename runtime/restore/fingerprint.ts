@@ -1,8 +1,8 @@
 /** Parses a database's fingerprint (row counts and hashes), and compares it with the backup's manifest. */
 import { z } from "zod";
-import { ProblemError } from "../../../../contracts/problem";
-import type { BackupManifest } from "../../../../contracts/backup";
-import { parseObjectReference, type ObjectStoreReference } from "../../../../runtime/backup/object-references";
+import { ProblemError } from "../../contracts/problem";
+import type { BackupManifest } from "../../contracts/backup";
+import { parseObjectReference, type ObjectStoreReference } from "./object-references";
 
 export interface TableFingerprint {
   /** "database.schema.table", or the name of a table of Convex. */

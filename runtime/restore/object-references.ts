@@ -1,5 +1,5 @@
 /** Checks that the objects which Convex's rows name exist. Used by restores and by rehearsals. */
-import type { ObjectInventoryLine } from "./objects";
+import type { ObjectInventoryLine } from "../backup/objects";
 
 /** A Convex row's reference to an object in the object store. */
 export interface ObjectStoreReference {

@@ -1,5 +1,5 @@
 /** The error of a restore that fails a check. */
-import type { RestoredDataDefectKind } from "./verify/damage";
+import type { RestoredDataDefectKind } from "./damage";
 
 /** Thrown when a verification step finds that the backup is damaged or incomplete. */
 export class VerificationFailed extends Error {

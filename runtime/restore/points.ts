@@ -1,6 +1,6 @@
 /** Pure functions that select the requested recovery point. */
-import { ProblemError } from "../../../../contracts/problem";
-import { Duration } from "../../../../contracts/units";
+import { ProblemError } from "../../contracts/problem";
+import { Duration } from "../../contracts/units";
 import { compareClockStepsByLsn, type BackwardClockStep } from "./clock-step";
 import {
   formatRange,
@@ -10,7 +10,7 @@ import {
   type BackupCatalog,
   type WalReplaySpan,
 } from "./ranges";
-import { recoveryTargetTime, shortSnapshotId, type RestorePoint } from "../types";
+import { recoveryTargetTime, shortSnapshotId, type RestorePoint } from "../../scripts/data/restore/types";
 
 /**
  * Maximum age at which a node's newest recovery point counts as current. A node within this limit is still receiving

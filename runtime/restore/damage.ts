@@ -1,5 +1,5 @@
 /** The kinds of missing or corrupt backup data that a restore tolerates with `--accept-damage`. */
-import { ProblemError } from "../../../../contracts/problem";
+import { ProblemError } from "../../contracts/problem";
 
 export const RESTORED_DATA_DEFECT_KINDS = ["missing-objects", "unmarked-wal", "corrupt-pages"] as const;
 export type RestoredDataDefectKind = (typeof RESTORED_DATA_DEFECT_KINDS)[number];

@@ -3,19 +3,19 @@
  * not used, for two reasons. It fails when no commit follows the target, with the same error as for missing WAL. It
  * also replays the records before the next commit, such as the removal of a dropped database's files.
  */
-import { loadShellScript } from "../../../../constructs/shell-script";
-import type { BackupManifest } from "../../../../contracts/backup";
+import { loadShellScript } from "../../constructs/shell-script";
+import type { BackupManifest } from "../../contracts/backup";
 import {
   STREAM_FILES,
   streamIdentitySchema,
   streamRecoveryPointSchema,
   type StreamRecoveryPoint,
-} from "../../../../contracts/backup-stream";
-import { quoteShellWord } from "../../../../contracts/shell";
-import { FAR_FUTURE_RECOVERY_TIME, parseClockStep, parseLsn } from "../select/clock-step";
-import { VerificationFailed } from "../verification-failed";
-import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "../node/shell";
-import type { BackupStreamReplayRange } from "../types";
+} from "../../contracts/backup-stream";
+import { quoteShellWord } from "../../contracts/shell";
+import { FAR_FUTURE_RECOVERY_TIME, parseClockStep, parseLsn } from "./clock-step";
+import { VerificationFailed } from "./verification-failed";
+import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "../../scripts/data/restore/node/shell";
+import type { BackupStreamReplayRange } from "../../scripts/data/restore/types";
 
 type PostgresBackupInfo = BackupManifest["postgres"];
 
@@ -76,7 +76,7 @@ const COMMIT_DISORDER_MS = 2_000;
 /** Returns shell code that runs find-commits.awk on the WAL in $wal. @param range options of pg_waldump */
 function buildFindCommitsCommand(image: string, range: string, to: Date, stepLsn = ""): string {
   const format = (ms: number): string => new Date(ms).toISOString().replace("Z", "000Z");
-  const program = loadShellScript("scripts/data/restore/verify/find-commits.awk");
+  const program = loadShellScript("constructs/jobs/restore/find-commits.awk");
   const scan = `exec 2>&1; { pg_waldump --path /wal ${range} --rmgr Transaction; echo "status $?"; } | awk ${quoteShellWord(program)}`;
   return (
     `docker run --rm ${DOCKER_RUN_LABEL_OPTION} --log-driver none --network none --env TZ=UTC --env LC_ALL=C ` +

@@ -1,5 +1,5 @@
 /** Orders a backup stream's snapshots by WAL position after the data node's clock was set back (a clock step). */
-import { streamRecoveryPointSchema } from "../../../../contracts/backup-stream";
+import { streamRecoveryPointSchema } from "../../contracts/backup-stream";
 
 /** A time later than any commit's, even if the data node's clock was wrong. */
 export const FAR_FUTURE_RECOVERY_TIME = new Date("9999-01-01T00:00:00Z");
