@@ -71,6 +71,9 @@ export const BACKUP_PATHS = {
 /** Shell command that prints an image's collation version, such as "glibc 2.36". musl has none: it sorts by bytes. */
 export const COLLATION_VERSION_COMMAND = "getconf GNU_LIBC_VERSION 2>/dev/null || echo musl";
 
+/** Message that the check of restored pages prints, without failing, if the Postgres cluster has no data checksums. */
+export const NO_CHECKSUMS_NOTE = "the cluster has no data checksums, so its pages were not checked";
+
 export const MANIFEST_VERSION = 1;
 
 const isoTime = z.iso.datetime();

@@ -1,30 +1,32 @@
 /**
  * The periodic job that restores a restic repository's newest recovery point, verifies the restored copy, and deletes
- * that copy. Its tasks work in sequence: `fetch`, `database`, `report`.
+ * that copy. The `report` task runs the restore engine (runtime/restore), for which `fetch` and then `database` work.
  * See docs/guides/backup.md#restore-rehearsals.
  */
-import { BACKUP_MOUNT, LOCAL_REPOSITORY, BACKUP_RUN_DATA_FOLDER } from "../../contracts/backup";
+import { BACKUP_MOUNT, BACKUP_PATHS, LOCAL_REPOSITORY } from "../../contracts/backup";
 import { REHEARSAL_DUE_FILE, REHEARSED_FILE_PREFIX, VERIFIED_FILE_PREFIX } from "../../contracts/backup-rehearsal";
-import { STREAM_SNAPSHOT_PATHS } from "../../contracts/backup-stream";
-import { CONVEX_FINGERPRINT_SQL } from "../../contracts/fingerprint-sql";
 import { imageOfRole, imageReference, type ImageLock } from "../../contracts/images";
 import { ALERT_SECRET_FIELDS } from "../../contracts/secrets";
 import { JOBS } from "../../contracts/services";
 import { Duration, Size } from "../../contracts/units";
 import { BACKUP_DISK_RESERVE, hostVolume } from "../../contracts/volumes";
 import type { Environment } from "../../environments/schema";
-import type { RestoreRehearsalSettings } from "../../runtime/backup/rehearsal-report";
+import type { RestoreRehearsalSettings } from "../../runtime/backup/rehearsal";
+import {
+  backupStreamExtractionFolder,
+  baseBackupExtractionFolder,
+  extractedBackupPath,
+} from "../../runtime/restore/folders";
 import { jobIdentity } from "../nomad/identity";
 import { NODE_TAILNET_ADDRESS, notOnNode, onAppNodes } from "../nomad/placement";
 import { stableJson } from "../nomad/render";
 import type { JobSpec, TaskSpec } from "../nomad/spec";
 import { loadShellScript } from "../shell-script";
 import { backupKeyTemplate, cleanupTask, REPORT_TASK_LIFECYCLE, scriptTemplate } from "./backup";
-import { SNAPSHOT_TABLE_AWK } from "./backup-retention";
 import { PRIORITY, PERIODIC_JOB_RESTART_POLICY } from "./policies";
 import { toConvexDatabaseName } from "./postgres";
-import { CHECK_PAGES_SCRIPT, CHECK_RELATIONS_SCRIPT } from "./postgres-integrity";
 import { readRuntimeProgram } from "./program";
+import { POSTGRES_PROGRAMS } from "./restore-programs";
 import { buildTaskVaultSettings } from "./secret-syntax";
 import { secretEnvTemplate } from "./templates";
 
@@ -89,12 +91,11 @@ function scriptPrelude(task: string): string {
 function fetchTask(env: Environment, lock: ImageLock): TaskSpec {
   const { s3, baseEvery, rehearseS3Every } = env.dataPlane.backup;
   const script = loadShellScript("constructs/jobs/rehearsal/fetch.sh", {
-    TABLE_PROGRAM: SNAPSHOT_TABLE_AWK,
     REHEARSAL_DUE_FILE,
     REHEARSED_FILE_PREFIX,
     VERIFIED_FILE_PREFIX,
-    BASE_PATH: BACKUP_RUN_DATA_FOLDER,
-    STREAM_PATH: STREAM_SNAPSHOT_PATHS.stream,
+    BASE_FOLDER: baseBackupExtractionFolder(""),
+    STREAM_FOLDER: backupStreamExtractionFolder(""),
   });
   return {
     ...sharedTaskSettings(env),
@@ -129,17 +130,18 @@ function fetchTask(env: Environment, lock: ImageLock): TaskSpec {
 
 /** Returns the task that starts Postgres on the restored files. It has no secrets, and cannot reach the repository. */
 function databaseTask(env: Environment, lock: ImageLock): TaskSpec {
+  const script = loadShellScript("constructs/jobs/rehearsal/database.sh", {
+    PG_VERSION_FILE: extractedBackupPath("", `${BACKUP_PATHS.postgres}/PG_VERSION`),
+  });
   return {
     ...sharedTaskSettings(env),
     name: "database",
     image: imageReference(env.images.postgres, lock.postgres),
-    entrypoint: ["/bin/bash", "/local/database.sh"],
-    env: { ...SCRIPT_ENV, CONVEX_DATABASE: toConvexDatabaseName(env.dataPlane.convexInstance) },
+    entrypoint: ["/bin/sh", "/local/database.sh"],
+    env: SCRIPT_ENV,
     templates: [
-      scriptTemplate("database", scriptPrelude("database") + loadShellScript("constructs/jobs/rehearsal/database.sh")),
-      scriptTemplate("check-relations", CHECK_RELATIONS_SCRIPT),
-      scriptTemplate("check-pages", CHECK_PAGES_SCRIPT),
-      { data: CONVEX_FINGERPRINT_SQL, destination: "local/convex.sql" },
+      scriptTemplate("database", scriptPrelude("database") + script),
+      ...Object.entries(POSTGRES_PROGRAMS).map(([name, program]) => scriptTemplate(name, program)),
     ],
   };
 }
@@ -150,6 +152,8 @@ function reportTask(env: Environment, lock: ImageLock): TaskSpec {
     environment: env.name,
     namespace: env.nomad.namespace,
     volume: BACKUP_MOUNT,
+    convexDatabase: toConvexDatabaseName(env.dataPlane.convexInstance),
+    recoverySeconds: STEP_TIMEOUT.seconds,
     alerts: { destination, ...(format ? { format } : {}) },
   };
   return {
@@ -157,15 +161,15 @@ function reportTask(env: Environment, lock: ImageLock): TaskSpec {
     ...buildTaskVaultSettings(env, JOBS.backupRehearsal),
     name: "report",
     ...REPORT_TASK_LIFECYCLE,
-    // Reserve less CPU and memory for the `report` task than for the restore tasks. It only hashes files, and Nomad
+    // Reserve less CPU and memory for the `report` task than for the restore tasks. It only compares lists, and Nomad
     // adds up the reservations of all tasks.
     resources: { ...MEMORY, cpuMhz: Math.ceil(env.dataPlane.backup.rehearsalCpuMhz / 2), memory: Size.mebibytes(128) },
     image: imageOfRole(env.images, lock, "runtime"),
     command: "bun",
-    args: ["/local/backup.mjs", "rehearsal", "/local/settings.json"],
+    args: ["/local/rehearsal.mjs", "/local/settings.json"],
     callsNomad: true,
     templates: [
-      { data: readRuntimeProgram("backup.mjs"), destination: "local/backup.mjs" },
+      { data: readRuntimeProgram("rehearsal.mjs"), destination: "local/rehearsal.mjs" },
       { data: `${stableJson(settings, 2)}\n`, destination: "local/settings.json" },
       secretEnvTemplate(env, JOBS.backupRehearsal, ALERT_SECRET_FIELDS),
     ],

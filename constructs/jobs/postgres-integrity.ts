@@ -2,6 +2,7 @@
  * POSIX shell scripts that find corruption in a restored Postgres cluster. Both run in the Postgres image. On damage, or
  * if the check cannot run, they print the findings to standard output and exit non-zero.
  */
+import { NO_CHECKSUMS_NOTE } from "../../contracts/backup";
 import { DATABASE_URI_SQL } from "../../contracts/sql";
 import { loadShellScript } from "../shell-script";
 
@@ -12,9 +13,6 @@ import { loadShellScript } from "../shell-script";
 export const CHECK_RELATIONS_SCRIPT: string = loadShellScript("constructs/jobs/postgres/integrity.sh", {
   DATABASE_URI: DATABASE_URI_SQL,
 });
-
-/** Message that CHECK_PAGES_SCRIPT prints, without failing, if the Postgres cluster has no data checksums. */
-export const NO_CHECKSUMS_NOTE = "the cluster has no data checksums, so its pages were not checked";
 
 /** Verifies the checksum of every page in $PGDATA. The server must have stopped cleanly. */
 export const CHECK_PAGES_SCRIPT = `#!/bin/sh

@@ -14,6 +14,7 @@ const BUNDLES = {
   "browser-preload": { entry: "browser-preload/main.ts", output: "browser-preload.mjs" },
   "job-runner": { entry: "job-runner/main.ts", output: "job-runner.mjs" },
   backup: { entry: "backup/main.ts", output: "backup.mjs" },
+  rehearsal: { entry: "backup/rehearsal-main.ts", output: "rehearsal.mjs" },
   guardian: { entry: "guardian/main.ts", output: "guardian.mjs" },
   dashboard: { entry: "dashboard/main.ts", output: "dashboard.mjs" },
   "dashboard-style": { entry: "dashboard/style.css", output: "dashboard.css" },

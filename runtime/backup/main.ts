@@ -1,10 +1,10 @@
 /**
  * Entry point for the backup steps that no standard tool covers. Runs on Bun, and on Node 20 or later.
  *
- * Usage: bun backup.mjs collect|report|mirror|rehearsal SETTINGS.json
+ * Usage: bun backup.mjs collect|report|mirror SETTINGS.json
  *
  * `collect` and `report` are tasks of gvfx-backup. `mirror` is a task of gvfx-backup-stream, and runs until stopped.
- * `rehearsal` is the `report` task of gvfx-backup-rehearsal. It and `report` publish their run's outcome on SIGTERM.
+ * `report` publishes its run's outcome on SIGTERM.
  *
  * Secrets are read from environment variables: BACKUP_STORE_KEY_ID, BACKUP_STORE_SECRET, CONSUL_SNAPSHOT_TOKEN and
  * those in ALERT_SECRETS. Nomad provides VAULT_TOKEN and NOMAD_TOKEN.
@@ -13,7 +13,6 @@
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { ALERT_SECRET_NAMES } from "../shared/alert-destination";
 import { describeError } from "../shared/errors";
 import { requireEnvVariable } from "../shared/environment";
 import { readNomadConnection, NomadClient } from "../shared/nomad";
@@ -23,32 +22,13 @@ import { ObjectMirror } from "./mirror";
 import type { MirrorSettings } from "./mirror-settings";
 import { repeatForever } from "./repeat";
 import { FailedBackupRunRetrier } from "./outage-retry";
-import { reportRestoreRehearsal } from "./rehearsal-report";
 import { RestoreRehearsalStarter } from "./rehearsal-trigger";
 import { reportBackupRunWhenEnded } from "./report";
 import { BackupRunFolder } from "./run";
 import type { S3Credentials } from "./s3";
 import { StreamSupervisor } from "./supervisor";
+import { redactSecrets, waitForStopSignal } from "./task";
 import { VERSION } from "../shared/version";
-
-const SECRET_VARIABLES = [
-  "BACKUP_STORE_KEY_ID",
-  "BACKUP_STORE_SECRET",
-  "CONSUL_SNAPSHOT_TOKEN",
-  ...ALERT_SECRET_NAMES,
-  "NOMAD_TOKEN",
-  "VAULT_TOKEN",
-];
-
-/** Minimum length of a value to redact. A shorter value is not a real secret, and could match ordinary words. */
-const MIN_SECRET_LENGTH = 8;
-
-/** Replaces each secret in a message with "[secret]". */
-function redactSecrets(message: string): string {
-  return SECRET_VARIABLES.map((name) => process.env[name] ?? "")
-    .filter((secret) => secret.length >= MIN_SECRET_LENGTH)
-    .reduce((text, secret) => text.replaceAll(secret, "[secret]"), message);
-}
 
 function readObjectstoreKey(): S3Credentials {
   return { keyId: requireEnvVariable("BACKUP_STORE_KEY_ID"), secret: requireEnvVariable("BACKUP_STORE_SECRET") };
@@ -80,18 +60,12 @@ async function runMirrorTask(file: string, log: (message: string) => void): Prom
   return 1;
 }
 
-function waitForStopSignal(): Promise<void> {
-  // A signal handler alone does not keep the process alive.
-  setInterval(() => undefined, 3_600_000);
-  return new Promise((resolve) => process.on("SIGTERM", () => resolve()));
-}
-
 async function main(): Promise<number> {
   const [step, file = "/local/settings.json"] = process.argv.slice(2);
   const log = (message: string) => console.log(`${step}: ${redactSecrets(message)}`);
   if (step === "mirror") return runMirrorTask(file, log);
-  if (step !== "collect" && step !== "report" && step !== "rehearsal") {
-    console.error("backup: specify a step: collect, report, mirror or rehearsal");
+  if (step !== "collect" && step !== "report") {
+    console.error("backup: specify a step: collect, report or mirror");
     return 2;
   }
   const run = new BackupRunFolder(join(requireEnvVariable("NOMAD_ALLOC_DIR"), "data"));
@@ -99,11 +73,15 @@ async function main(): Promise<number> {
     const settings = JSON.parse(readFileSync(file, "utf8"));
     log(`${settings.environment}, program ${VERSION}`);
     const nomad = readNomadConnection();
-    if (step !== "collect") {
-      const report = step === "report" ? reportBackupRunWhenEnded : reportRestoreRehearsal;
+    if (step === "report") {
       const ended = waitForStopSignal();
       run.write("reporting", "");
-      await report(run, settings, { nomad, alertSecrets: process.env }, { now: Date.now, log, ended });
+      await reportBackupRunWhenEnded(
+        run,
+        settings,
+        { nomad, alertSecrets: process.env },
+        { now: Date.now, log, ended },
+      );
       return 0;
     }
     await collectBackupData(

@@ -1,28 +1,21 @@
-/** The `report` task of a test restore (rehearsal): verifies the restored MinIO objects, and publishes the outcome. */
+/** The `report` task of a test restore (rehearsal): runs the restore engine, and publishes the outcome. */
 import { join } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import {
   REHEARSAL_JOB,
   REHEARSAL_STATUS_VARIABLE,
   REHEARSED_FILE_PREFIX,
   VERIFIED_FILE_PREFIX,
 } from "../../contracts/backup-rehearsal";
-import { describeError } from "../shared/errors";
 import { recordRunOutcome } from "./outage-retry";
 import { publishBackupRunOutcome, type BackupReportTaskCredentials } from "./publish";
-import { verifyRestoredObjects } from "./rehearsal-objects";
-import type { BackupRunFolder, BackupSettings, BackupStepContext, BackupReportTaskContext } from "./run";
+import { rehearseRestore, type RehearsalOutcome, type RestoreRehearsalSettings } from "./rehearsal";
+import type { BackupRunFolder, BackupStepContext, BackupReportTaskContext } from "./run";
 import { replaceFileAtomically } from "./stream-files";
 
 const MAX_REASON_LENGTH = 400;
-const POLL_INTERVAL_MS = 500;
-
-export type RestoreRehearsalSettings = Pick<BackupSettings, "environment" | "namespace" | "alerts" | "volume">;
 
 /** Result of a test restore. `started` means that it was killed before finishing, so the next run repeats it. */
-type Verdict = { state: "passed"; recoveryPoint: string } | { state: "failed" | "started"; reason: string };
-/** Outcome of a test restore. `empty` (the backup predates Convex's first start) is neither a pass nor a failure. */
-type Outcome = Verdict | { state: "empty" };
+type Verdict = Exclude<RehearsalOutcome, { state: "empty" }> | { state: "started"; reason: string };
 
 export async function reportRestoreRehearsal(
   run: BackupRunFolder,
@@ -30,7 +23,9 @@ export async function reportRestoreRehearsal(
   access: BackupReportTaskCredentials,
   context: BackupReportTaskContext,
 ): Promise<void> {
-  const verified = await Promise.race([verifyOnceRecovered(run, context.log), context.ended]);
+  const verified = await Promise.race([rehearseRestore(run, settings, context), context.ended]);
+  // The `database` task ends on this file, and Nomad then stops this task.
+  if (verified) run.write("outcome", "");
   await context.ended;
   if (run.read("not-due") !== undefined) return context.log("no rehearsal was due");
   // Attribute a run that ended before it selected a restic repository to the local one, which always exists.
@@ -46,31 +41,11 @@ export async function reportRestoreRehearsal(
   await record(REHEARSED_FILE_PREFIX, `${plan.began} ${plan.run} ${outcome.state}`);
 }
 
-/** Waits for the restored Postgres, verifies the objects, and writes the result for the waiting `database` task. */
-async function verifyOnceRecovered(run: BackupRunFolder, log: BackupStepContext["log"]): Promise<Outcome> {
-  while (run.read("recovered") === undefined) await sleep(POLL_INTERVAL_MS);
-  const outcome = await verifyObjects(run, log);
-  run.write("outcome", JSON.stringify(outcome));
-  return outcome;
-}
-
 function describeEarlyEnd(run: BackupRunFolder): Verdict {
   const failure = run.read("failed")?.trim();
   if (failure) return { state: "failed", reason: failure };
   const task = run.read("fetched") === undefined ? "fetch" : "database";
   return { state: "started", reason: `${task}: it was killed or stopped, for example at its memory limit` };
-}
-
-async function verifyObjects(run: BackupRunFolder, log: BackupStepContext["log"]): Promise<Outcome> {
-  try {
-    const { isEmpty, problems, recoveryPoint } = await verifyRestoredObjects(run.path("restored"));
-    if (isEmpty) return { state: "empty" };
-    if (problems.length === 0) return { state: "passed", recoveryPoint };
-    for (const problem of problems) log(problem);
-    return { state: "failed", reason: problems[0] + (problems.length > 1 ? `, and ${problems.length - 1} more` : "") };
-  } catch (error) {
-    return { state: "failed", reason: `the objects cannot be verified: ${describeError(error)}` };
-  }
 }
 
 async function publishVerdict(

@@ -4,15 +4,11 @@
  */
 import { quoteShellWord, sh } from "../../contracts/shell";
 import { createHash, type Hash } from "node:crypto";
-import { z } from "zod";
-import {
-  inventoryLineSchema,
-  BACKUP_RUN_DATA_FOLDER,
-  type BackupManifest,
-  type InventoryLine,
-} from "../../contracts/backup";
+import * as z from "zod";
+import { BACKUP_PATHS, inventoryLineSchema, type BackupManifest, type InventoryLine } from "../../contracts/backup";
 import { ProblemError } from "../../contracts/problem";
-import { wrapRemoteShellScript } from "../../scripts/data/restore/node/shell";
+import { extractedBackupPath, restoredPostgresVolume } from "./folders";
+import type { RestoreHost } from "./host";
 
 /** Path, size and hash of a file on the node's disk. */
 interface HashedFile {
@@ -30,16 +26,9 @@ export interface FolderFileHashes {
 const HASH_ALGORITHMS = ["sha224", "sha256", "sha384", "sha512"] as const;
 type HashAlgorithm = (typeof HASH_ALGORITHMS)[number];
 
-/** Returns the folder, within a restore's folder, that holds the base backup's extracted contents. */
-export function extractedBackupFolder(folder: string): string {
-  return `${folder}/raw${BACKUP_RUN_DATA_FOLDER}`;
-}
-
 /** Returns a script that prints a file of the backup, and fails if the file is missing. */
 export function buildReadFileScript(path: string): string {
-  return wrapRemoteShellScript(
-    `[ -f ${quoteShellWord(path)} ] || fail ${quoteShellWord(`there is no ${path}: the backup is incomplete; choose another restore point`)}\ncat ${quoteShellWord(path)}`,
-  );
+  return `[ -f ${quoteShellWord(path)} ] || fail ${quoteShellWord(`there is no ${path}: the backup is incomplete; choose another restore point`)}\ncat ${quoteShellWord(path)}`;
 }
 
 /**
@@ -47,19 +36,32 @@ export function buildReadFileScript(path: string): string {
  * as empty.
  */
 export function buildHashFilesScript(folder: string, algorithm: HashAlgorithm = "sha256"): string {
-  return wrapRemoteShellScript(
-    sh`[ -d ${folder} ] || return 0
+  return sh`[ -d ${folder} ] || exit 0
 work=$(mktemp -d)
 cd ${folder}
-find . ! -type d ! -type f -printf 'other\\t%P\\n'
-find . -type f -printf '%s\\t%P\\n' >"$work/sizes"
+find . ! -type d ! -type f -exec printf 'other\\t%s\\n' {} +
+find . -type f -exec stat -c '%s %n' {} + >"$work/sizes"
 find . -type f -print0 | xargs -0 -r -P 2 -n 32 ${algorithm}sum >"$work/hashes"
 ! grep -q '^\\\\' "$work/hashes" || fail "a file has a newline or a backslash in its name, and cannot be checked: $(grep -m 1 '^\\\\' "$work/hashes")"
 awk 'NR == FNR { hash = $1; path = $0; sub(/^[0-9a-f]+ [ *]\\.\\//, "", path); hashes[path] = hash; next }
-  { tab = index($0, "\\t"); path = substr($0, tab + 1); print "file\\t" substr($0, 1, tab - 1) "\\t" hashes[path] "\\t" path }' "$work/hashes" "$work/sizes"`,
-    {},
-    '[ -z "${work:-}" ] || rm -rf "$work"',
-  );
+  { path = $0; sub(/^[0-9]+ \\.\\//, "", path); print "file\\t" $1 "\\t" hashes[path] "\\t" path }' "$work/hashes" "$work/sizes"`;
+}
+
+/** Returns a script that moves the restored Postgres files to pgdata in the new volume. */
+export function buildMovePgdataScript(folder: string): string {
+  return sh`volume=${restoredPostgresVolume(folder)}
+mkdir -p "$volume"
+chmod 0755 "$volume"
+[ -e "$volume/pgdata" ] || mv ${extractedBackupPath(folder, BACKUP_PATHS.postgres)} "$volume/pgdata"
+chmod 0700 "$volume/pgdata"`;
+}
+
+export async function hashFiles(
+  host: RestoreHost,
+  folder: string,
+  algorithm?: HashAlgorithm,
+): Promise<FolderFileHashes> {
+  return parseHashes(await host.run(buildHashFilesScript(folder, algorithm)));
 }
 
 export function parseHashes(lines: readonly string[]): FolderFileHashes {
@@ -68,7 +70,7 @@ export function parseHashes(lines: readonly string[]): FolderFileHashes {
   for (const line of lines) {
     const [kind, size, hash, ...path] = line.split("\t");
     if (kind === "file") files.push({ path: path.join("\t"), size: Number(size), hash });
-    else if (kind === "other") others.push([size, hash, ...path].filter((part) => part !== undefined).join("\t"));
+    else if (kind === "other") others.push(line.slice("other\t./".length));
   }
   return { files, others };
 }

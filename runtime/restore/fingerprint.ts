@@ -1,5 +1,5 @@
 /** Parses a database's fingerprint (row counts and hashes), and compares it with the backup's manifest. */
-import { z } from "zod";
+import * as z from "zod";
 import { ProblemError } from "../../contracts/problem";
 import type { BackupManifest } from "../../contracts/backup";
 import { parseObjectReference, type ObjectStoreReference } from "./object-references";

@@ -5,7 +5,6 @@ import type { BackupManifest, InventoryLine } from "../../contracts/backup";
 import { mirroredObjectSchema, type MirroredObject } from "../../contracts/backup-stream";
 import { quoteShellWord } from "../../contracts/shell";
 import type { FolderFileHashes } from "./files";
-import { wrapRemoteShellScript } from "../../scripts/data/restore/node/shell";
 
 export interface ObjectVersion extends MirroredObject {
   /** Name of the file that holds this version's content. */
@@ -14,9 +13,9 @@ export interface ObjectVersion extends MirroredObject {
 
 /** Returns a script that prints every line of each object version's metadata file as "./NAME.json:LINE". */
 export function buildListObjectVersionsScript(objects: string): string {
-  return wrapRemoteShellScript(`[ -d ${quoteShellWord(objects)} ] || return 0
+  return `[ -d ${quoteShellWord(objects)} ] || exit 0
 cd ${quoteShellWord(objects)}
-find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`);
+find . -type f -name '*.json' -exec awk '{ print FILENAME ":" $0 }' {} +`;
 }
 
 /**
@@ -62,15 +61,13 @@ export function selectObjectVersions(
 /** Returns a script that moves each object version from the continuous backup's folder to its bucket and key. */
 export function buildApplyObjectVersionsScript(from: string, into: string, versions: readonly ObjectVersion[]): string {
   const folders = new Set(versions.map((version) => posix.dirname(`${into}/${objectPath(version)}`)));
-  return wrapRemoteShellScript(
-    [
-      ":",
-      ...[...folders].map((folder) => `mkdir -p ${quoteShellWord(folder)}`),
-      ...versions.map(
-        (each) => `mv -fT ${quoteShellWord(`${from}/${each.name}`)} ${quoteShellWord(`${into}/${objectPath(each)}`)}`,
-      ),
-    ].join("\n"),
-  );
+  return [
+    ":",
+    ...[...folders].map((folder) => `mkdir -p ${quoteShellWord(folder)}`),
+    ...versions.map(
+      (each) => `mv -fT ${quoteShellWord(`${from}/${each.name}`)} ${quoteShellWord(`${into}/${objectPath(each)}`)}`,
+    ),
+  ].join("\n");
 }
 
 export function mergeObjectVersionsIntoInventory(

@@ -1,5 +1,5 @@
-/** Checks that the objects which Convex's rows name exist. Used by restores and by rehearsals. */
-import type { ObjectInventoryLine } from "../backup/objects";
+/** Checks that the objects which Convex's rows name exist. */
+import type { InventoryLine } from "../../contracts/backup";
 
 /** A Convex row's reference to an object in the object store. */
 export interface ObjectStoreReference {
@@ -14,7 +14,7 @@ export interface ObjectStoreReference {
 }
 
 /** A reference as CONVEX_FINGERPRINT_SQL prints it. */
-export interface RawObjectReference extends Pick<ObjectStoreReference, "table" | "id" | "bucket"> {
+interface RawObjectReference extends Pick<ObjectStoreReference, "table" | "id" | "bucket"> {
   readonly key?: string | null;
   readonly sha256?: string | null;
   readonly size?: string | null;
@@ -54,9 +54,9 @@ function parseInt64(size: string): number {
 /** Lists the references whose object is missing, or has a different size or hash. */
 export function findDanglingReferences(
   references: readonly ObjectStoreReference[],
-  inventory: readonly ObjectInventoryLine[],
+  inventory: readonly InventoryLine[],
 ): string[] {
-  const byLastPart = new Map<string, ObjectInventoryLine[]>();
+  const byLastPart = new Map<string, InventoryLine[]>();
   const lastPart = (key: string): string => key.slice(key.lastIndexOf("/") + 1);
   for (const line of inventory)
     byLastPart.set(`${line.bucket}/${lastPart(line.key)}`, [

@@ -10,7 +10,7 @@ import {
   type BackupCatalog,
   type WalReplaySpan,
 } from "./ranges";
-import { recoveryTargetTime, shortSnapshotId, type RestorePoint } from "../../scripts/data/restore/types";
+import { recoveryTargetTime, shortSnapshotId, type RestorePoint } from "./restore-point";
 
 /**
  * Maximum age at which a node's newest recovery point counts as current. A node within this limit is still receiving

@@ -1,6 +1,6 @@
 /** Pure functions that compute the time ranges recoverable from a repository and the live streams. */
 import { compareClockStepsByLsn, type BackwardClockStep } from "./clock-step";
-import type { BackupStreamReplayRange, RestorePoint } from "../../scripts/data/restore/types";
+import type { BackupStreamReplayRange, RestorePoint } from "./restore-point";
 
 export interface BaseBackup extends RestorePoint {
   /** If this restic snapshot was copied from another repository, its id in that repository. */

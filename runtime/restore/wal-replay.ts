@@ -3,7 +3,6 @@
  * not used, for two reasons. It fails when no commit follows the target, with the same error as for missing WAL. It
  * also replays the records before the next commit, such as the removal of a dropped database's files.
  */
-import { loadShellScript } from "../../constructs/shell-script";
 import type { BackupManifest } from "../../contracts/backup";
 import {
   STREAM_FILES,
@@ -13,9 +12,9 @@ import {
 } from "../../contracts/backup-stream";
 import { quoteShellWord } from "../../contracts/shell";
 import { FAR_FUTURE_RECOVERY_TIME, parseClockStep, parseLsn } from "./clock-step";
+import type { RestoreHost } from "./host";
 import { VerificationFailed } from "./verification-failed";
-import { DOCKER_RUN_LABEL_OPTION, wrapRemoteShellScript } from "../../scripts/data/restore/node/shell";
-import type { BackupStreamReplayRange } from "../../scripts/data/restore/types";
+import type { BackupStreamReplayRange } from "./restore-point";
 
 type PostgresBackupInfo = BackupManifest["postgres"];
 
@@ -73,16 +72,15 @@ export function parseBackupStreamPosition(
 /** Tolerance for out-of-order commit times in the WAL. A larger jump backward means that the clock was set back. */
 const COMMIT_DISORDER_MS = 2_000;
 
-/** Returns shell code that runs find-commits.awk on the WAL in $wal. @param range options of pg_waldump */
-function buildFindCommitsCommand(image: string, range: string, to: Date, stepLsn = ""): string {
+/** Runs find-commits.awk on a volume's WAL. @param range options of pg_waldump */
+function findCommits(host: RestoreHost, volume: string, range: string, to: Date, stepLsn = ""): Promise<string[]> {
   const format = (ms: number): string => new Date(ms).toISOString().replace("Z", "000Z");
-  const program = loadShellScript("constructs/jobs/restore/find-commits.awk");
-  const scan = `exec 2>&1; { pg_waldump --path /wal ${range} --rmgr Transaction; echo "status $?"; } | awk ${quoteShellWord(program)}`;
-  return (
-    `docker run --rm ${DOCKER_RUN_LABEL_OPTION} --log-driver none --network none --env TZ=UTC --env LC_ALL=C ` +
-    `--env TARGET=${format(+to)} --env CLEARLY_LATER=${format(+to + COMMIT_DISORDER_MS)} --env STEP_LSN=${stepLsn} ` +
-    `--volume "$wal":/wal:ro --entrypoint /bin/sh ${quoteShellWord(image)} -c ${quoteShellWord(scan)}`
-  );
+  return host.runInPostgresImage("find-commits", volume, {
+    WAL_RANGE: range,
+    TARGET: format(+to),
+    CLEARLY_LATER: format(+to + COMMIT_DISORDER_MS),
+    STEP_LSN: stepLsn,
+  });
 }
 
 /**
@@ -95,35 +93,37 @@ function findStepLsn(base: PostgresBackupInfo, mark: StreamRecoveryPoint, to: Da
 }
 
 /**
- * Returns a script that moves the streamed WAL segments into pg_wal, and scans them from the base backup's checkpoint
- * up to the last recorded recovery point. pg_waldump checks each record's CRC and its link to the previous one.
+ * Moves the streamed WAL segments into pg_wal, and scans them from the base backup's checkpoint up to the last recorded
+ * recovery point. pg_waldump checks each record's CRC and its link to the previous one.
+ * @throws VerificationFailed as parseReplayEnd does
  */
-export function buildScanWalScript(
-  image: string,
-  folders: { readonly stream: string; readonly pgdata: string },
+export async function findReplayEnd(
+  host: RestoreHost,
+  folders: { readonly stream: string; readonly volume: string },
   base: PostgresBackupInfo,
   mark: StreamRecoveryPoint,
   to: Date,
-): string {
-  const range = `--timeline ${base.timeline} --start ${base.checkpointLsn} --end ${mark.lsn}`;
-  return wrapRemoteShellScript(
-    `wal=${quoteShellWord(`${folders.pgdata}/pg_wal`)}
+): Promise<WalReplayEnd> {
+  await host.run(
+    `wal=${quoteShellWord(`${folders.volume}/pgdata/pg_wal`)}
 stream=${quoteShellWord(`${folders.stream}/${STREAM_FILES.wal}`)}
-size=$(find "$wal" -maxdepth 1 -type f -printf '%s\\n' | sort -n | tail -n 1)
+size=$(find "$wal" -maxdepth 1 -type f -exec stat -c %s {} + | sort -n | tail -n 1)
 for partial in "$stream"/*.partial; do
   # A segment that was only just created has no header yet.
   if [ -e "\${partial%.partial}" ] || [ -z "$(head -c 2 "$partial" 2>/dev/null | tr -d '\\000' | od -An)" ]; then rm -f "$partial"; continue; fi
-  truncate --size ">\${size:-0}" "$partial"
+  [ "$(stat -c %s "$partial")" -ge "\${size:-0}" ] || truncate -s "$size" "$partial"
   mv "$partial" "\${partial%.partial}"
 done
-[ ! -d "$stream" ] || find "$stream" -type f -name ${quoteShellWord("[0-9A-F]".repeat(24))} -exec mv -f -t "$wal" {} +
-${buildFindCommitsCommand(image, range, to, findStepLsn(base, mark, to))}`,
+[ ! -d "$stream" ] || find "$stream" -type f -name ${quoteShellWord("[0-9A-F]".repeat(24))} -exec mv -f -t "$wal" {} +`,
   );
+  const range = `--timeline ${base.timeline} --start ${base.checkpointLsn} --end ${mark.lsn}`;
+  const lines = await findCommits(host, folders.volume, range, to, findStepLsn(base, mark, to));
+  return parseReplayEnd(lines, base, mark, to);
 }
 
 /**
  * Determines where recovery must stop.
- * @param lines output of buildScanWalScript
+ * @param lines output of find-commits.awk
  * @throws VerificationFailed unless the WAL is continuous up to a commit after the target, or up to the stream's end
  */
 export function parseReplayEnd(
@@ -154,24 +154,18 @@ export function computeWalReplayEndForCommit(
   return { lsn: afterBase ? lastCommit.lsn : undefined, lastCommit };
 }
 
-/** Returns a script that scans the WAL past the point where recovery would stop. Run buildScanWalScript first. */
-export function buildScanTrailingWalScript(
-  image: string,
-  pgdata: string,
+/**
+ * Scans the WAL past the point where recovery would stop, after findReplayEnd.
+ * @returns undefined if it has no further commit
+ */
+export async function findCommitsAfterRecoveryPoint(
+  host: RestoreHost,
+  volume: string,
   base: PostgresBackupInfo,
   end: WalReplayEnd,
-): string {
+): Promise<CommitsAfterLastRecoveryPoint | undefined> {
   const range = `--timeline ${base.timeline} --start ${end.lastCommit?.lsn ?? base.checkpointLsn}`;
-  return wrapRemoteShellScript(
-    `wal=${quoteShellWord(`${pgdata}/pg_wal`)}\n${buildFindCommitsCommand(image, range, FAR_FUTURE_RECOVERY_TIME)}`,
-  );
-}
-
-/** Parses the output of buildScanTrailingWalScript. Returns undefined if the scanned WAL has no further commit. */
-export function parseCommitsAfterRecoveryPoint(
-  lines: readonly string[],
-  end: WalReplayEnd,
-): CommitsAfterLastRecoveryPoint | undefined {
+  const lines = await findCommits(host, volume, range, FAR_FUTURE_RECOVERY_TIME);
   const { lastCommit, count, reason } = parseCommits(lines);
   const commits = count - (end.lastCommit ? 1 : 0);
   return lastCommit && commits > 0 ? { commits, lastCommit, end: reason } : undefined;

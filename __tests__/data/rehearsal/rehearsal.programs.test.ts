@@ -40,7 +40,8 @@ const inBase = (path: string) => at("run/alloc/data", path);
 const inStream = (path: string) => at("run/backups/staged", path);
 const sha256 = (content: string | Buffer) => createHash("sha256").update(content).digest("hex");
 const status = () => services.variable?.Items as RehearsalStatus | undefined;
-const rehearse = (options?: RehearsalOptions) => runRehearsalJob(at("volume"), services.url, options);
+const rehearse = async (options?: RehearsalOptions) =>
+  (await runRehearsalJob(at("volume"), services.url, options)).repository;
 const withS3 = () => ({ env: { S3_REPOSITORY: at("volume/s3"), BACKUP_S3_KEY_ID: "id" } });
 
 function put(file: string, content: string | Buffer) {
@@ -54,7 +55,13 @@ function writeStream({ sql, receiveWal }: RunningServer) {
   );
   const insertFile = (key: string) => sql(`INSERT INTO documents_1 VALUES ('${key}', 0, '{"storageKey":"${key}"}')`);
   put(inStream("objects/1-a"), "new");
-  put(inStream("objects/1-a.json"), JSON.stringify({ bucket: "convex-files", key: "i/u-3", sha256: sha256("new") }));
+  const version = { versionId: "v", modified: new Date(1), size: 3, sha256: sha256("new") };
+  put(inStream("objects/1-a.json"), JSON.stringify({ bucket: "convex-files", key: "i/u-3", ...version }));
+  const systemIdentifier = sql("SELECT system_identifier FROM pg_control_system()");
+  put(
+    inStream("stream.json"),
+    JSON.stringify({ version: 1, id: "s1", systemIdentifier, timeline: 1, startLsn: "0/0" }),
+  );
   insertFile("u-3");
   sql("SELECT pg_sleep(0.01)");
   markTime = new Date().toISOString();
@@ -67,8 +74,10 @@ function writeStream({ sql, receiveWal }: RunningServer) {
 
 function store(run = "a", repository = at("volume/restic")) {
   backup.seal();
-  backup.store(repository, KEY, [`run:${run}`]);
-  storeSnapshot(repository, KEY, backup.root, ["backups/staged"], ["gvfx-stream", `base:${run}`]);
+  const { time, step } = JSON.parse(readFileSync(inStream("mark.json"), "utf8"));
+  backup.store(repository, KEY, [`run:${run}`, "stream:s1", `from:${markTime}`]);
+  const tags = ["gvfx-stream", `base:${run}`, "stream:s1", `until:${time}`, ...(step ? [`step:${step}`] : [])];
+  storeSnapshot(repository, KEY, backup.root, ["backups/staged"], tags);
 }
 
 const originals = new Map<string, Buffer>();
@@ -142,7 +151,16 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
       /names convex-files\/u-1/,
     ],
     ["a replayed row without its object", () => damage(inStream("objects/1-a.json")), /names convex-files\/u-3/],
-    ["a corrupt object", () => damage(inStream("objects/1-a"), () => "old"), /u-3 is corrupt/],
+    [
+      "a corrupt object",
+      () => damage(inStream("objects/1-a"), () => "old"),
+      /copy of convex-files\/i\/u-3 has 3 bytes and SHA-256/,
+    ],
+    [
+      "the stream of another cluster",
+      () => damage(inStream("stream.json"), (text) => String(text).replace(/"\d+"/, '"1"')),
+      /of cluster 1,/,
+    ],
     [
       "a missing WAL segment",
       () => damage(inStream(`wal/${readdirSync(inStream("wal")).sort().at(-1)}`)),
@@ -151,7 +169,7 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
     [
       "a changed byte of a row",
       () => damageRelation(table, (page) => page.fill("X", page.indexOf("BTC"), page.indexOf("BTC") + 1)),
-      /did not pass.*(checksum|invalid page)/,
+      /^pg_(amcheck|checksums): .*(checksum|invalid page)/,
     ],
     ["a zeroed index page", () => damageRelation(index, (pages) => pages.fill(0, 8192, 16384)), /documents_2_pkey/],
   ])("fails for %s", async (_, plant, reason) => {

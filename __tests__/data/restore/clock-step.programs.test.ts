@@ -1,35 +1,12 @@
 /** Restores across a clock step. The step is simulated by rewriting the commit times in a real Postgres's WAL. */
-import { cpSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync } from "node:fs";
 import type { StreamRecoveryPoint } from "../../../contracts/backup-stream";
 import { makeBackup } from "./support/backup-fixture";
+import { shiftCommitTimes } from "./support/commit-times";
 import { at, live, missing, put, restore, storeBase, upload, useNodes } from "./support/stream-fixture";
 
 jest.setTimeout(300_000);
 const STEP_MS = 600_000;
-
-function crc32c(bytes: Buffer): number {
-  let crc = ~0;
-  for (const byte of bytes) {
-    crc ^= byte;
-    for (let bit = 0; bit < 8; bit++) crc = (crc >>> 1) ^ (crc & 1 ? 0x82f63b78 : 0);
-  }
-  return ~crc >>> 0;
-}
-
-/** Adds STEP_MS to the commits on a segment's first page. The offsets are those of XLogRecord. @returns their number */
-function postdateCommits(path: string): number {
-  const wal = readFileSync(path);
-  let commits = 0;
-  for (let offset = 40; wal.readUInt32LE(offset) > 0; offset += Math.ceil(wal.readUInt32LE(offset) / 8) * 8) {
-    const record = wal.subarray(offset, offset + wal.readUInt32LE(offset));
-    if (record[17] !== 1 || (record[16] & 0x70) !== 0) continue;
-    record.writeBigInt64LE(record.readBigInt64LE(26) + BigInt(STEP_MS * 1_000), 26);
-    record.writeUInt32LE(crc32c(Buffer.concat([record.subarray(24), record.subarray(0, 20)])), 20);
-    commits++;
-  }
-  writeFileSync(path, wal);
-  return commits;
-}
 
 (missing ? describe.skip : describe)(`the clock steps ten minutes forward and back${missing}`, () => {
   const marks: Record<string, StreamRecoveryPoint> = {};
@@ -55,7 +32,7 @@ function postdateCommits(path: string): number {
       marks.unnoticed = mark();
       marks.after = { ...marks.unnoticed, step: marks.back.step };
       cpSync(server.receiveWal().wal, live("wal"), { recursive: true });
-      expect(postdateCommits(live("wal", segment))).toBe(2);
+      expect(shiftCommitTimes(live("wal", segment), STEP_MS)).toBe(2);
     });
     storeBase(backup, backup.seal(), new Date(marks.before.time));
   });

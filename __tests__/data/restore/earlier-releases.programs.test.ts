@@ -73,7 +73,7 @@ for (const release of RELEASES) {
     }, 300_000);
 
     test("a backup made by the earlier release passes the current release's restore rehearsal job", async () => {
-      expect(await runRehearsalJob(at("backups"), services.url)).toBe("local");
+      expect(await runRehearsalJob(at("backups"), services.url)).toMatchObject({ repository: "local" });
       expect(Object.keys(services.variable!.Items).sort()).toEqual([
         "localLastSuccess",
         "localRecoveryPoint",

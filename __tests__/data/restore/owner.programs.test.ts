@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { hostname } from "node:os";
-import { buildVerifyDatabaseScript } from "../../../scripts/data/restore/verify/database";
+import { buildPostgresProgramScript } from "../../../scripts/data/restore/verify/containers";
 import { buildLoadObjectsIntoMinioScript } from "../../../scripts/data/restore/verify/objects";
 import {
   buildRestoreRunCleanupScript,
@@ -208,7 +208,7 @@ describe("the restore mutex in the shell scripts that run on the node", () => {
       buildPrintManifestsScript(repository, "/srv/gvfx", [POINT.id]),
       buildDumpSnapshotScript(repository, POINT),
       buildRestoreSnapshotScript(repository, POINT, "/srv/gvfx/x"),
-      buildVerifyDatabaseScript("postgres", "/v", "d"),
+      buildPostgresProgramScript("postgres", "recover", "/v", {}),
       buildLoadObjectsIntoMinioScript({
         serverImage: "minio",
         clientImage: "mc",
@@ -221,7 +221,7 @@ describe("the restore mutex in the shell scripts that run on the node", () => {
       }),
     ];
     const starts = scripts.map((text) => text.split("\n").filter((line) => line.includes("docker run ")));
-    expect(starts.map(({ length }) => length)).toEqual([1, 1, 1, 1, 2, 2]);
+    expect(starts.map(({ length }) => length)).toEqual([1, 1, 1, 1, 1, 2]);
     expect(starts.flat().filter((line) => !line.includes(DOCKER_RUN_LABEL_OPTION))).toEqual([]);
   });
 });

@@ -4,7 +4,7 @@ import {
   type RestorePointSelector,
 } from "../../../runtime/restore/points";
 import { recoverableRanges, type BackupCatalog } from "../../../runtime/restore/ranges";
-import type { RestorePoint } from "../../../scripts/data/restore/types";
+import type { RestorePoint } from "../../../runtime/restore/restore-point";
 import { problem } from "../../command/support/problem";
 import { base, id, listing, live, minute, snapshot, streamSnapshot } from "./support/listings";
 

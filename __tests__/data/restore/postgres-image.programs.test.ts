@@ -45,7 +45,7 @@ function defineImage(image: string, major: number, collation: string): void {
     defineImage(PINNED, major, "glibc 2.41");
     expect(await restore()).toMatchObject({ code: 0, report: { warnings: [expect.stringContaining(RECORDED)] } });
     const onData = readFileSync(at("engine/calls"), "utf8").match(/.*"PGDATA=.*/g);
-    expect(onData).toEqual([expect.stringContaining(RECORDED), expect.stringContaining(RECORDED)]);
+    expect(onData).toEqual([expect.stringContaining(RECORDED)]);
   });
 
   test.each([

@@ -8,7 +8,8 @@ import { join } from "node:path";
 import type { BackupManifest } from "../../../contracts/backup";
 import type { StreamRecoveryPoint } from "../../../contracts/backup-stream";
 import { buildTarLiveBackupStreamScript } from "../../../scripts/data/restore/fetch/fetch";
-import { parseReplayEnd, buildScanWalScript, type WalReplayEnd } from "../../../runtime/restore/wal-replay";
+import { createNodeRestoreHost } from "../../../scripts/data/restore/verify/containers";
+import { findReplayEnd, type WalReplayEnd } from "../../../runtime/restore/wal-replay";
 import { makeBackup, POSTGRES_BIN, type RunningServer } from "./support/backup-fixture";
 import {
   at,
@@ -59,7 +60,7 @@ function writeHistory(server: RunningServer): void {
  * Scans a copy of the stream's WAL.
  * @param damage gets the paths of its segments since the base backup, oldest first
  */
-function scan(to: Date, damage: (segments: string[]) => void = () => {}, until = mark): WalReplayEnd {
+function scan(to: Date, damage: (segments: string[]) => void = () => {}, until = mark): Promise<WalReplayEnd> {
   const [stream, pgdata] = [at("scan/stream"), at("scan/pgdata")];
   rmSync(at("scan"), { recursive: true, force: true });
   cpSync(live("wal"), join(stream, "wal"), { recursive: true });
@@ -70,8 +71,8 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
       .slice(-2)
       .map((name) => join(stream, "wal", name)),
   );
-  const lines = sh(buildScanWalScript("postgres", { stream, pgdata }, manifest.postgres, until, to));
-  return parseReplayEnd(lines, manifest.postgres, until, to);
+  const host = createNodeRestoreHost(async (script) => sh(script), "postgres");
+  return findReplayEnd(host, { stream, volume: at("scan") }, manifest.postgres, until, to);
 }
 
 (missing ? describe.skip : describe)(`a point-in-time restore${missing}`, () => {
@@ -135,20 +136,24 @@ function scan(to: Date, damage: (segments: string[]) => void = () => {}, until =
     expect(report.tables.map(({ name }) => name)).not.toContain("tv_goldviewfx.public.orders");
   });
 
-  test("a missing or corrupt WAL segment fails the replay, instead of silently restoring an earlier point", () => {
+  test("a missing or corrupt WAL segment fails the replay, instead of silently restoring an earlier point", async () => {
     const newest = new Date(mark.time);
     const corrupt = (path: string): void => writeFileSync(path, readFileSync(path).fill(0xff, 100, 110));
-    expect(() => scan(newest, ([complete]) => rmSync(complete))).toThrow(/missing or corrupt.*could not find file/);
-    expect(() => scan(newest, ([, partial]) => corrupt(partial))).toThrow(/missing or corrupt.*last readable commit/);
-    expect(scan(beforeDrop, ([, partial]) => corrupt(partial))).toEqual(scan(beforeDrop));
+    await expect(scan(newest, ([complete]) => rmSync(complete))).rejects.toThrow(
+      /missing or corrupt.*could not find file/,
+    );
+    await expect(scan(newest, ([, partial]) => corrupt(partial))).rejects.toThrow(
+      /missing or corrupt.*last readable commit/,
+    );
+    expect(await scan(beforeDrop, ([, partial]) => corrupt(partial))).toEqual(await scan(beforeDrop));
   });
 
-  test("the WAL scan accepts a recovery point inside a WAL record, and a time before the first commit resolves to the base backup's end", () => {
+  test("the WAL scan accepts a recovery point inside a WAL record, and a time before the first commit resolves to the base backup's end", async () => {
     const newest = new Date(mark.time);
     const cut = ([, partial]: string[]): void =>
       writeFileSync(partial, readFileSync(partial).subarray(0, parseInt(insideRecord.slice(-6), 16)));
-    expect(scan(newest, cut, { ...mark, lsn: insideRecord })).toEqual(scan(newest));
-    expect(scan(afterBase).lsn).toBeUndefined();
+    expect(await scan(newest, cut, { ...mark, lsn: insideRecord })).toEqual(await scan(newest));
+    expect((await scan(afterBase)).lsn).toBeUndefined();
   });
 
   test("copying the live WAL stream fails if its older WAL was deleted for a newer base backup, and the error says to repeat the command", () => {

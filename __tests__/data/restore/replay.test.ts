@@ -1,10 +1,7 @@
 import { selectObjectVersions, mergeObjectVersionsIntoInventory } from "../../../runtime/restore/object-overlay";
 import { planRestore } from "../../../scripts/data/restore/plan/plan";
-import {
-  inPlaceRestoreCommandLine,
-  type BackupStreamReplayRange,
-  type RestorePlan,
-} from "../../../scripts/data/restore/types";
+import type { BackupStreamReplayRange } from "../../../runtime/restore/restore-point";
+import { inPlaceRestoreCommandLine, type RestorePlan } from "../../../scripts/data/restore/types";
 import { parseBackupStreamPosition, parseReplayEnd } from "../../../runtime/restore/wal-replay";
 import { facts, FOLDER, manifest, node, POINT, request } from "./support/facts";
 

@@ -13,11 +13,16 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { buildHashFilesScript, parseHashes, buildReadFileScript } from "../../../runtime/restore/files";
+import {
+  buildHashFilesScript,
+  buildMovePgdataScript,
+  parseHashes,
+  buildReadFileScript,
+} from "../../../runtime/restore/files";
 import { buildPrepareFolderCommands } from "../../../scripts/data/restore/fetch/fetch";
+import { REMOVE_WORK_FOLDER } from "../../../runtime/restore/host";
 import { wrapRemoteShellScript } from "../../../scripts/data/restore/node/shell";
 import {
-  buildMovePgdataScript,
   buildDiscardOldDataScript,
   buildMarkRestoreVerifiedScript,
   buildRemoveRestoreFolderScript,
@@ -39,6 +44,7 @@ function sh(text: string): { readonly status: number | null; readonly lines: str
   const { status, stdout, stderr } = spawnSync("sh", ["-s"], { input: text, encoding: "utf8", cwd: root });
   return { status, lines: stdout.split("\n").filter((line) => line !== ""), complaint: stderr.trim() };
 }
+const onNode = (script: string) => sh(wrapRemoteShellScript(script, {}, REMOVE_WORK_FOLDER));
 function put(path: string, content = path): void {
   mkdirSync(join(root, path, ".."), { recursive: true });
   writeFileSync(join(root, path), content);
@@ -71,20 +77,20 @@ test("files with spaces or Unicode in their names are hashed; a name with a back
   put("a/ two  spaces", "two");
   put("a/ünï", "");
   symlinkSync("/etc/passwd", join(root, "a/link"));
-  const { files, others } = parseHashes(sh(buildHashFilesScript(join(root, "a"))).lines);
+  const { files, others } = parseHashes(onNode(buildHashFilesScript(join(root, "a"))).lines);
   expect(Object.fromEntries(files.map(({ path, size, hash }) => [path, `${size} ${hash.slice(0, 8)}`]))).toEqual({
     "one file": "3 7692c3ad",
     " two  spaces": "3 3fc4ccfe",
     ünï: "0 e3b0c442",
   });
   expect(others).toEqual(["link"]);
-  expect(sh(buildHashFilesScript(join(root, "nothing"))).lines).toEqual([]);
+  expect(onNode(buildHashFilesScript(join(root, "nothing"))).lines).toEqual([]);
   put("b/odd\\name");
-  expect(sh(buildHashFilesScript(join(root, "b")))).toMatchObject({
+  expect(onNode(buildHashFilesScript(join(root, "b")))).toMatchObject({
     status: 1,
     complaint: expect.stringContaining("odd"),
   });
-  expect(sh(buildReadFileScript(join(root, "nothing")))).toMatchObject({
+  expect(onNode(buildReadFileScript(join(root, "nothing")))).toMatchObject({
     status: 1,
     complaint: expect.stringContaining(join(root, "nothing")),
   });
@@ -114,7 +120,7 @@ describe("the scripts of an in-place restore", () => {
     put("gvfx-restore-1/raw/alloc/data/manifest.json", "{}");
     put("gvfx-restore-1/volumes/gvfx-objectstore/new");
     const run = join(folder(), "raw/alloc/data");
-    expect(sh(buildMovePgdataScript(folder(), run)).status).toBe(0);
+    expect(onNode(buildMovePgdataScript(folder())).status).toBe(0);
     expect(sh(buildMarkRestoreVerifiedScript(folder(), run, join(folder(), "read-back"), RESTORED)).status).toBe(0);
   });
 

@@ -1,6 +1,6 @@
 # shellcheck shell=sh
 # The rehearsal's first task, which runs in the restic image. It selects a repository that is due, and restores its
-# newest base backup into $restored/base, and that backup's stream into $restored/stream.
+# newest recovery point into $restored. The restore engine in the report task chooses that point.
 # restic takes no lock, which would block retention, and uses no cache, which would hide damage.
 # shellcheck disable=SC2154 # The preludes set data, steps, errors and restored.
 
@@ -18,18 +18,17 @@ read_record() {
   age=$((now - began))
 }
 
-# Sets base, run and stream to the newest base backup, its run ID, and its newest stream snapshot, if it has one.
+# Sets base, run and stream to the newest recovery point's base backup, its run ID, and its stream snapshot, if any.
+listings=0
 find_newest() {
   base='' run=- stream=''
   timeout 300 restic --no-lock --no-cache snapshots --json --host "$SNAPSHOT_HOST" >"$steps/snapshots" ||
     { [ -s "$errors" ] || echo "no answer within 300 s" >&2; return 1; }
-  awk '@@TABLE_PROGRAM@@' "$steps/snapshots" | LC_ALL=C sort -k 2,2r >"$steps/table"
-  # A backup from the future, left by a clock step, must not hide those that follow it.
-  base=$(awk -v now="$(date +%s)" '$3 == "base" { id = $1; if ($2 <= now + 1) exit } END { print id }' "$steps/table")
-  [ -n "$base" ] || { echo "it holds no base backup" >&2; return 1; }
-  run=$(awk -v base="x$base" '"x" $1 == base { print $4 }' "$steps/table")
-  stream=$(awk -v run="$run" '$3 == "stream" && $4 == run && $11 > order + 0 { order = $11; id = $1 } END { print id }' \
-    "$steps/table")
+  listings=$((listings + 1))
+  mv "$steps/snapshots" "$steps/snapshots-$listings" || return
+  await "choice-$listings" || fail "the report task did not choose a backup"
+  read -r base run stream <"$steps/choice-$listings"
+  [ -n "$base" ] || { run=-; tail -n 1 "$steps/choice-$listings" >&2; return 1; }
 }
 
 # is_due REPOSITORY: selects the repository, and succeeds if it needs a rehearsal.
@@ -60,14 +59,12 @@ size_mib() {
   echo $(($(sed -n 's/.*"total_size":\([0-9]*\).*/\1/p' "$steps/size") / 1048576 + 1))
 }
 
-# extract SNAPSHOT PATH NAME: restores a snapshot, and keeps its folder PATH as $restored/NAME.
-extract() {
-  bounded restic --no-lock --no-cache restore --quiet "$1" --target "$restored/raw" &&
-    mv "$restored/raw$2" "$restored/$3" && rm -rf "$restored/raw"
-}
+# extract SNAPSHOT FOLDER
+extract() { bounded restic --no-lock --no-cache restore --quiet "$1" --target "$restored$2"; }
 
 fetch() {
-  rm -rf "$restored" && mkdir "$restored" || return
+  # The user postgres must reach the restored volume.
+  rm -rf "$restored" && mkdir -m 711 "$restored" "$restored/volumes" || return
   stream_mib=$(size_mib "$stream") && base_mib=$(size_mib "$base") || return
   # The base backup counts twice, because gvfx-backup may need the same disk for a new one meanwhile.
   needed=$((2 * base_mib + stream_mib + RESERVE_MIB))
@@ -77,8 +74,8 @@ Fix: free disk space on the backup node (docs/guides/maintenance.md#disk-space)"
     return 1
   }
   # The stream goes first, because the next backup run replaces its snapshot.
-  [ -z "$stream" ] || extract "$stream" @@STREAM_PATH@@ stream || return
-  extract "$base" @@BASE_PATH@@ base
+  [ -z "$stream" ] || extract "$stream" @@STREAM_FOLDER@@ || return
+  extract "$base" @@BASE_FOLDER@@
 }
 
 [ ! -e "$BACKUP_MOUNT/@@REHEARSAL_DUE_FILE@@" ] ||

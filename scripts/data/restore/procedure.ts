@@ -1,6 +1,5 @@
 /** Executes a restore plan as a procedure. No running job is touched until the restored data is verified. */
 import type { Duration } from "../../../contracts/units";
-import { findDanglingReferences } from "../../../runtime/restore/object-references";
 import { CommandInterrupted } from "../../command/errors";
 import type { ProgressReporter } from "../../command/progress";
 import type { ProcedureEndState, ProcedureLockOptions } from "../../procedure/lock-lifetime";
@@ -13,13 +12,13 @@ import {
   type RestoredDataDefect,
   type RestoredDataDefectKind,
 } from "../../../runtime/restore/damage";
-import { findRestoredServerProblems } from "../../../runtime/restore/fingerprint";
+import { performRecoveryStep, type RecoveryFindings } from "../../../runtime/restore/steps";
+import type { DatabaseVerificationResult } from "../../../runtime/restore/database";
 import type {
-  DatabaseVerificationResult,
   RestoredFilesVerificationResult,
-  RestoreOperations,
   BackupStreamVerificationResult,
-} from "./operations";
+} from "../../../runtime/restore/operations";
+import type { RestoreOperations } from "./operations";
 import { VerificationFailed } from "../../../runtime/restore/verification-failed";
 import { inPlaceRestoreCommandLine, type RestorePlan, type RestoreStep } from "./types";
 
@@ -88,7 +87,8 @@ export async function runRestore(
 ): Promise<RestoreResult> {
   const { progress, signal, gvfx } = options;
   const { request, environment } = plan;
-  const found: VerificationResults = { files: undefined, fingerprint: undefined, problems: [], damage: [] };
+  const found: RecoveryFindings = { files: undefined, fingerprint: undefined, damage: [] };
+  const problems: string[] = [];
   // The step records are used only in the report. An interrupted restore is resumed from the marker files on the node
   // instead.
   const records: RestoreStepResult[] = [];
@@ -127,7 +127,16 @@ export async function runRestore(
     ? []
     : [`to start the data plane on ${request.target}: ${gvfx} deploy data-plane --alone`];
   const next = request.mode === "in-place" ? [...deploy, ...listStepsToResumeTrading(environment, gvfx)] : [];
-  return { outcome: "done", steps: records, ...found, error: undefined, next, halfDone: isHalfDone(), ...failure };
+  return {
+    outcome: "done",
+    steps: records,
+    ...found,
+    problems,
+    error: undefined,
+    next,
+    halfDone: isHalfDone(),
+    ...failure,
+  };
 
   async function recover(step: RestoreStep["kind"], error: Error): Promise<void> {
     // If an interrupt kept this step from starting, still list it as failed in the report.
@@ -137,7 +146,7 @@ export async function runRestore(
     }
     await operations.cleanUp();
     const notProven = error instanceof VerificationFailed;
-    if (notProven) found.problems.push(...error.problems);
+    if (notProven) problems.push(...error.problems);
     // Remove the files of a failed or interrupted rehearsal. Keep them for inspection if verification failed.
     if (request.mode === "rehearse" && step !== "remove" && !notProven)
       await operations.remove().catch(() => undefined);
@@ -170,7 +179,7 @@ export async function runRestore(
 function defineSteps(
   { steps, request }: RestorePlan,
   operations: RestoreOperations,
-  found: VerificationResults,
+  found: RecoveryFindings,
   options: RestoreRunOptions,
 ): ProcedureStepSequence<string> {
   const stop = steps.find((step) => step.kind === "stop-jobs");
@@ -185,36 +194,14 @@ function defineSteps(
   }));
 }
 
-interface VerificationResults {
-  files: RestoredFilesVerificationResult | undefined;
-  stream?: BackupStreamVerificationResult;
-  fingerprint: DatabaseVerificationResult | undefined;
-  problems: string[];
-  damage: RestoredDataDefect[];
-}
-
 async function performStep(
   step: RestoreStep,
   accepted: readonly RestoredDataDefectKind[],
   operations: RestoreOperations,
-  found: VerificationResults,
+  found: RecoveryFindings,
   { convexDatabase, beforeSwap }: RestoreRunOptions,
   onBytes: (count: number) => void,
 ): Promise<string> {
-  /**
-   * Returns `note`, the summary of a verification step, if the step found no problems. Otherwise throws
-   * VerificationFailed.
-   */
-  const proven = (problems: readonly string[], note: string): string => {
-    if (problems.length > 0) throw new VerificationFailed(problems);
-    return note;
-  };
-  /** Records data defects if `--accept-damage` allows their kind. Otherwise throws VerificationFailed. */
-  const tolerate = (kind: RestoredDataDefectKind, problems: readonly string[] = []): void => {
-    if (problems.length > 0 && !accepted.includes(kind)) throw new VerificationFailed(problems, kind);
-    for (const what of problems) found.damage.push({ kind, what });
-  };
-  const objects = found.stream ?? found.files;
   switch (step.kind) {
     case "pull":
       await operations.pull(step.images);
@@ -226,47 +213,16 @@ async function performStep(
         : step.way === "s3"
           ? `from S3 to ${step.node}`
           : `on ${step.node}`;
-    case "check-files": {
-      found.files = await operations.checkFiles();
-      const { manifest, inventory, problems, objectProblems = [] } = found.files;
-      if (problems.length > 0) throw new VerificationFailed([...problems, ...objectProblems]);
-      tolerate("missing-objects", objectProblems);
-      return `${manifest.postgres.files} files of Postgres, ${inventory.length} objects`;
-    }
-    case "check-stream": {
-      found.stream = await operations.checkStream(found.files!);
-      const { lastCommit, mirrored, objectProblems, unmarked } = found.stream;
-      tolerate("missing-objects", objectProblems);
-      if (unmarked && accepted.includes("unmarked-wal"))
-        tolerate("unmarked-wal", [
-          `${unmarked.commits} commits after the recovery point were replayed, up to ${unmarked.lastCommit.time}; ` +
-            `the readable WAL ends there (${unmarked.end})`,
-        ]);
-      return `${lastCommit ? `last commit ${lastCommit.time}` : "no commit"}, ${mirrored} objects since the base backup`;
-    }
-    case "prove-database": {
-      found.fingerprint = await operations.verifyDatabase(found.stream);
-      const { version, tables, convex, corruption, unreadable } = found.fingerprint;
-      // A failed query may mean corruption that no checksum detected, or another fault, so let the operator decide.
-      if (unreadable.length > 0 && corruption.length === 0 && !accepted.includes("corrupt-pages"))
-        throw new Error(
-          `${unreadable[0]}; if the data is corrupt and you want to restore it anyway, add ${formatAcceptDamageOption(["corrupt-pages"], accepted)}`,
-        );
-      tolerate("corrupt-pages", [...corruption, ...unreadable]);
-      if (unreadable.length > 0) return `Postgres ${version}, not all tables are readable`;
-      return proven(
-        findRestoredServerProblems(found.fingerprint, found.files!.manifest, convexDatabase),
-        `Postgres ${version}, ${tables.length} tables, ${convex.length} of Convex with ${sum(convex.map(({ rows }) => rows))} documents`,
-      );
-    }
-    case "load-objects":
-      return proven(await operations.loadObjects(objects!), `${objects!.inventory.length} objects`);
-    case "prove-references": {
-      const { references, layout } = found.fingerprint!;
-      if (layout === undefined) return "not checked: Convex's tables are unreadable";
-      const dangling = findDanglingReferences(references, objects!.inventory);
-      tolerate("missing-objects", dangling);
-      return `${references.length} rows reference an object, and ${dangling.length === 0 ? "each is there" : `${dangling.length} of them lack it`}`;
+    case "check-files":
+    case "check-stream":
+    case "prove-database":
+    case "prove-references":
+      return performRecoveryStep(step.kind, accepted, operations, found, convexDatabase);
+    case "load-objects": {
+      const objects = (found.stream ?? found.files)!;
+      const problems = await operations.loadObjects(objects);
+      if (problems.length > 0) throw new VerificationFailed(problems);
+      return `${objects.inventory.length} objects`;
     }
     case "mark-proven":
     case "mark-damaged":
@@ -334,8 +290,4 @@ async function restartJobs(
     shown.failed(error instanceof Error ? error.message : String(error));
     return false;
   }
-}
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, number) => total + number, 0);
 }

@@ -1,55 +1,9 @@
-/** The types of a restore: recovery points, facts about nodes and jobs, requests and plans. */
+/** The types of a restore: facts about nodes and jobs, requests and plans. */
 import type { BackupManifest } from "../../../contracts/backup";
 import { hostVolume, STATEFUL_JOBS } from "../../../contracts/volumes";
-import {
-  formatAcceptDamageOption,
-  type RestoredDataDefect,
-  type RestoredDataDefectKind,
-} from "../../../runtime/restore/damage";
-
-/** One backup that can be restored. */
-export interface RestorePoint {
-  /** The restic snapshot's id, as 64 hex digits. */
-  readonly id: string;
-  /** When the backup run began storing the snapshot. The data is slightly older: the manifest has the exact time. */
-  readonly time: Date;
-  /** The stream to replay after the base backup. Absent if only the base backup is restored. */
-  readonly replay?: BackupStreamReplayRange;
-  /** The kinds of data corruption that `--accept-damage` allows. Absent if the data must be intact. */
-  readonly accept?: readonly RestoredDataDefectKind[];
-}
-
-/** The part of a stream (WAL and object versions) that is applied to a base backup to reach a later time. */
-export interface BackupStreamReplayRange {
-  /** The stream's id. */
-  readonly stream: string;
-  /**
-   * Id of the backup run that took the base backup from which the WAL and objects in `source` continue. The restore
-   * itself may start from a later base backup.
-   */
-  readonly base: string;
-  /** Where the WAL and objects are read: a restic snapshot, or the folder in which a node receives them. */
-  readonly source:
-    { readonly kind: "snapshot"; readonly id: string } | { readonly kind: "live"; readonly node: string };
-  /**
-   * Latest recoverable time in the source when the restore point was chosen. The corresponding LSN is read when the
-   * stream is fetched.
-   */
-  readonly until: Date;
-  /** The recovery point: what was committed up to this time is restored. Not after `until`. */
-  readonly to: Date;
-  /**
-   * Id of the stream's newest restic snapshot. It supplies the saved state of Nomad, Consul and Vault when `source` is
-   * a folder on a node, which lacks that state.
-   * @default the base backup supplies that state
-   */
-  readonly cluster?: string;
-  /**
-   * Size in bytes of the streamed WAL and objects in `source`, for the disk space estimate.
-   * @default unknown
-   */
-  readonly bytes?: number;
-}
+import { formatAcceptDamageOption, type RestoredDataDefect } from "../../../runtime/restore/damage";
+import { shortSnapshotId, type RestorePoint } from "../../../runtime/restore/restore-point";
+import type { RecoveryStep } from "../../../runtime/restore/steps";
 
 /** Where the repository is read: on the disk of an app node, or at the environment's S3 address. */
 export type BackupRepositoryLocation = { readonly kind: "local"; readonly node: string } | { readonly kind: "s3" };
@@ -186,11 +140,8 @@ export type RestoreStep =
       readonly node: string;
       readonly way: "same-node" | "stream" | "s3";
     }
-  | { readonly kind: "check-files" }
-  | { readonly kind: "check-stream" }
-  | { readonly kind: "prove-database" }
+  | { readonly kind: RecoveryStep }
   | { readonly kind: "load-objects" }
-  | { readonly kind: "prove-references" }
   | { readonly kind: "mark-proven" | "mark-damaged" }
   | { readonly kind: "stop-backups" }
   | { readonly kind: "stop-jobs"; readonly jobs: readonly string[]; readonly lostNode?: string }
@@ -220,16 +171,6 @@ export interface RestoreProblem {
 
 export function isUnreachableNode(node: NodeFacts | UnreachableNode): node is UnreachableNode {
   return "silent" in node;
-}
-
-/** Returns a snapshot id's first eight digits, as restic prints it. */
-export function shortSnapshotId({ id }: Pick<RestorePoint, "id">): string {
-  return id.slice(0, 8);
-}
-
-/** Returns the point in time to which a restore point recovers the data. */
-export function recoveryTargetTime({ time, replay }: RestorePoint): Date {
-  return replay?.to ?? time;
 }
 
 /**

@@ -50,7 +50,8 @@ export async function runStep(
   const file = join(folder.root, "settings.json");
   writeFileSync(file, JSON.stringify({ ...settings, volume: settings.volume || folder.root }));
   rmSync(join(folder.steps, "reporting"), { force: true });
-  const child = spawn(process.execPath, [bundleFile(ROOT, "backup"), step, file], {
+  const program = step === "rehearsal" ? [bundleFile(ROOT, step)] : [bundleFile(ROOT, "backup"), step];
+  const child = spawn(process.execPath, [...program, file], {
     env: {
       NOMAD_ALLOC_DIR: join(folder.root, "alloc"),
       NOMAD_ALLOC_ID: "b4d6",

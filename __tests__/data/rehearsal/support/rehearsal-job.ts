@@ -1,4 +1,4 @@
-/** Runs the rehearsal job's three tasks as Nomad would, with real programs and a double of gosu. */
+/** Runs the rehearsal job's three tasks as Nomad would, with real programs and a double of the Postgres image's entrypoint. */
 import { execFile } from "node:child_process";
 import { chmodSync, mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,8 +10,9 @@ import { RunFolder } from "../../backup/support/run-folder";
 import { POSTGRES_BIN } from "../../restore/support/backup-fixture";
 import { KEY } from "../../restore/support/stream-fixture";
 
-const [FETCH, DATABASE] = backupRehearsalJob(environment, pinned).group.tasks;
-const GOSU_DOUBLE = '#!/bin/sh\nshift\nexec setpriv --reuid=postgres --regid=postgres --clear-groups "$@"\n';
+const [FETCH, DATABASE, REPORT] = backupRehearsalJob(environment, pinned).group.tasks;
+const SETTINGS = JSON.parse(REPORT.templates!.find(({ destination }) => destination === "local/settings.json")!.data);
+const DOUBLES = join(__dirname, "../../restore/doubles");
 
 export interface RehearsalOptions {
   readonly env?: Record<string, string>;
@@ -21,13 +22,12 @@ export interface RehearsalOptions {
   readonly freeMib?: number;
 }
 
-/** @returns the rehearsed repository, if one was due */
+/** @returns the rehearsed repository, if one was due, and the log of the `report` task */
 export async function runRehearsalJob(volume: string, url: string, { env, killed, freeMib }: RehearsalOptions = {}) {
   const run = new RunFolder();
   const local = join(run.root, "local");
   chmodSync(run.root, 0o755);
   mkdirSync(local);
-  writeFileSync(join(local, "gosu"), GOSU_DOUBLE, { mode: 0o755 });
   writeFileSync(join(local, "key"), KEY);
   if (freeMib) writeFileSync(join(local, "df"), `#!/bin/sh\necho; echo disk 0 0 ${freeMib * 1024}\n`, { mode: 0o755 });
   const runScripts = async () => {
@@ -39,7 +39,7 @@ export async function runRehearsalJob(volume: string, url: string, { env, killed
         cwd: "/",
         env: {
           ...task.env,
-          PATH: `${local}:${POSTGRES_BIN}:${process.env.PATH}`,
+          PATH: `${local}:${POSTGRES_BIN}:${process.env.PATH}:${DOUBLES}`,
           NOMAD_ALLOC_DIR: join(run.root, "alloc"),
           NOMAD_TASK_DIR: local,
           BACKUP_MOUNT: volume,
@@ -54,9 +54,10 @@ export async function runRehearsalJob(volume: string, url: string, { env, killed
     }
   };
   try {
-    const settings = { ...testSettings(url), volume };
-    expect(await runStep("rehearsal", run, settings, {}, runScripts)).toMatchObject({ status: 0 });
-    return /repository=(\w+)/.exec(run.readStep("plan") ?? "")?.[1];
+    const settings = { ...SETTINGS, alerts: testSettings(url).alerts, objectstore: url, volume };
+    const report = await runStep("rehearsal", run, settings, {}, runScripts);
+    expect(report).toMatchObject({ status: 0 });
+    return { repository: /repository=(\w+)/.exec(run.readStep("plan") ?? "")?.[1], log: report.output };
   } finally {
     run.remove();
   }

@@ -17,7 +17,9 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
 
+const DOUBLES = dirname(fileURLToPath(import.meta.url));
 const state = process.env.DOCKER_DOUBLE;
 const postgresBin = process.env.POSTGRES_BIN;
 const [command, ...args] = process.argv.slice(2);
@@ -33,7 +35,7 @@ const all = () =>
     name,
     ...load(name),
   }));
-const alive = (name) => !existsSync(join(folder(name), "exit"));
+const alive = (name) => existsSync(folder(name)) && !existsSync(join(folder(name), "exit"));
 const untilEnded = (name) => {
   while (alive(name)) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
 };
@@ -95,13 +97,17 @@ function run() {
   };
   if (entrypoint === "restic" || (entrypoint === "sh" && /restic/.test(image)))
     return done(spawnSync(entrypoint, rest.map(onHost), { env, stdio: ["ignore", "inherit", "inherit"] }).status);
+  // A mount hides the folders above it, so they must not keep the user postgres out.
+  if (env.PGDATA && process.getuid() === 0)
+    for (const end of [dirname(env.PGDATA), folder(config.name)])
+      for (let path = end; path.startsWith(dirname(state)); path = dirname(path)) spawnSync("chmod", ["o+x", path]);
   if (entrypoint === "/bin/sh" && !detach) {
     const server = load(config.network.replace("container:", ""));
     return done(
       spawnSync("/bin/sh", ["-c", scriptOnHost(rest[1])], {
         env: {
           ...env,
-          PATH: `${join(state, "images", image.replace(/\W/g, "_"))}:${postgresBin}:${env.PATH}`,
+          PATH: `${join(state, "images", image.replace(/\W/g, "_"))}:${postgresBin}:${env.PATH}:${DOUBLES}`,
           MC_DOUBLE: server?.volumes[0][0],
           MC_DOUBLE_USER: server?.env.MINIO_ROOT_USER,
         },
@@ -118,8 +124,6 @@ function run() {
   // Like the image's entrypoint, makes the user postgres the owner of the folder.
   const user = process.getuid() === 0 ? "postgres" : "";
   if (user) spawnSync("chown", ["-R", user, env.PGDATA, folder(config.name)]);
-  for (const end of user ? [env.PGDATA, folder(config.name)] : [])
-    for (let path = end; path.startsWith(dirname(state)); path = dirname(path)) spawnSync("chmod", ["o+x", path]);
   spawnSync("chmod", ["0700", env.PGDATA]);
   const log = openSync(join(folder(config.name), "log"), "a", 0o666);
   const line = [
@@ -169,12 +173,9 @@ switch (command) {
     process.exit(status ?? 1);
     break;
   }
-  case "kill": {
-    const name = args.at(-1);
-    if (load(name).env.PGDATA) process.kill(postmaster(name), `SIG${option(args, "--signal")}`);
-    else writeFileSync(join(folder(name), "exit"), "0");
+  case "kill":
+    writeFileSync(join(folder(args.at(-1)), "exit"), "0");
     break;
-  }
   case "wait":
     untilEnded(args[0]);
     process.stdout.write(readFileSync(join(folder(args[0]), "exit"), "utf8"));

@@ -1,11 +1,11 @@
 /** Facts and plans for tests of the restore. */
 import type { BackupManifest } from "../../../../contracts/backup";
 import { JOBS } from "../../../../contracts/services";
+import type { RestorePoint } from "../../../../runtime/restore/restore-point";
 import {
   RESTORED_VOLUMES,
   type NodeFacts,
   type RestoreFacts,
-  type RestorePoint,
   type RestoreRequest,
   type VolumeFacts,
 } from "../../../../scripts/data/restore/types";

@@ -1,6 +1,7 @@
 /** A restore plan, and a double of its operations. */
 import type { InventoryLine } from "../../../../contracts/backup";
-import type { DatabaseVerificationResult, RestoreOperations } from "../../../../scripts/data/restore/operations";
+import type { DatabaseVerificationResult } from "../../../../runtime/restore/database";
+import type { RestoreOperations } from "../../../../scripts/data/restore/operations";
 import { planRestore } from "../../../../scripts/data/restore/plan/plan";
 import type { RestoreMode, RestorePlan } from "../../../../scripts/data/restore/types";
 import { facts, manifest, request } from "./facts";

@@ -4,7 +4,7 @@ import { JOBS } from "../../../../contracts/services";
 import { toConvexDatabaseName } from "../../../../constructs/jobs/postgres";
 import { runScript } from "../../../systems/ssh";
 import type { RestoreCommandContext } from "../context";
-import { buildLiveDatabaseFingerprintScript } from "../verify/database";
+import { buildLiveDatabaseFingerprintScript } from "../verify/containers";
 import { parseFingerprint } from "../../../../runtime/restore/fingerprint";
 
 export async function printLiveDatabaseFingerprint(

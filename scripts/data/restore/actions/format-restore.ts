@@ -2,13 +2,8 @@
 import type { BackupManifest } from "../../../../contracts/backup";
 import { formatBytes, formatDuration } from "../../../command/format";
 import { isRecoveryPointTooOld, type RestoreReport } from "./report";
-import {
-  recoveryTargetTime,
-  shortSnapshotId,
-  type RestorePlan,
-  type RestorePoint,
-  type RestoreProblem,
-} from "../types";
+import { recoveryTargetTime, shortSnapshotId, type RestorePoint } from "../../../../runtime/restore/restore-point";
+import type { RestorePlan, RestoreProblem } from "../types";
 
 interface RestorePointWithManifest {
   readonly point: RestorePoint;

@@ -6,7 +6,7 @@ import { findBackups, readManifests } from "../select/points-source";
 import { formatRange, recoverableRanges } from "../../../../runtime/restore/ranges";
 import { FUTURE_RECOVERY_POINT_WARNING } from "./report";
 import { formatRestorePoints } from "./format-restore";
-import { recoveryTargetTime } from "../types";
+import { recoveryTargetTime } from "../../../../runtime/restore/restore-point";
 import { formatVolumeBackups, listVolumeBackups } from "../volumes/snapshots";
 
 /** Number of backups listed without `--all`, chosen to fit one terminal screen. */

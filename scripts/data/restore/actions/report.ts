@@ -9,7 +9,8 @@ import {
 import type { TableFingerprint } from "../../../../runtime/restore/fingerprint";
 import { summarizeBuckets } from "../../../../runtime/restore/object-overlay";
 import type { RestoreResult, RestoreStepResult } from "../procedure";
-import type { BackupStreamReplayRange, RestoreMode, RestorePlan } from "../types";
+import type { BackupStreamReplayRange } from "../../../../runtime/restore/restore-point";
+import type { RestoreMode, RestorePlan } from "../types";
 import type { WalCommit } from "../../../../runtime/restore/wal-replay";
 
 /** Time by which a scheduled backup may start late, because of Nomad's scheduling and image pulls. */

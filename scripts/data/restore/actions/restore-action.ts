@@ -36,9 +36,9 @@ import { createSshRestoreOperations } from "../ssh-operations";
 import { haltTradingBeforeVolumeSwap } from "./follow-up-actions";
 import { formatFileTimestamp } from "../swap/swap";
 import { formatPlan, formatProblems, formatReport } from "./format-restore";
+import { recoveryTargetTime } from "../../../../runtime/restore/restore-point";
 import {
   inPlaceRestoreCommandLine,
-  recoveryTargetTime,
   type NodeFacts,
   type BackupRepositoryLocation,
   type RestoreFacts,

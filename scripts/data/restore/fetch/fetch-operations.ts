@@ -5,12 +5,15 @@ import { settleAll } from "../../../../runtime/shared/settle";
 import { streamBetweenNodes } from "../../../systems/ssh-stream";
 import { isPathMissingInSnapshot, isRepositoryFileMissing } from "../../../systems/restic";
 import {
+  backupStreamExtractionFolder,
+  baseBackupExtractionFolder,
+  fetchedBackupStreamFolder,
+} from "../../../../runtime/restore/folders";
+import {
   buildDumpSnapshotScript,
   buildTarLiveBackupStreamScript,
   buildPrepareFolderCommands,
-  backupStreamExtractionFolder,
   buildRestoreSnapshotScript,
-  fetchedBackupStreamFolder,
   buildUntarCommand,
   type ResticSnapshotPath,
 } from "./fetch";
@@ -92,7 +95,10 @@ export function createFetchOperations(dependencies: SshDependencies): Pick<Resto
     async fetch(_step, onBytes) {
       const fetchAll = async (): Promise<void> => {
         await runOnTarget(wrapRemoteShellScript(buildPrepareFolderCommands(folder)));
-        await settleAll([fetchSnapshot({ id: request.point.id }, `${folder}/raw`, onBytes), fetchStream(onBytes)]);
+        await settleAll([
+          fetchSnapshot({ id: request.point.id }, baseBackupExtractionFolder(folder), onBytes),
+          fetchStream(onBytes),
+        ]);
       };
       await pRetry(fetchAll, {
         retries: MAX_FETCH_ATTEMPTS - 1,

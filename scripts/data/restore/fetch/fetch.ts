@@ -1,26 +1,13 @@
 /** Scripts that fetch a base backup, and the stream of later WAL and objects, into a restore's folder. */
 import { loadShellScript } from "../../../../constructs/shell-script";
-import { STREAM_FILES, STREAM_SNAPSHOT_PATHS, STREAMS_FOLDER } from "../../../../contracts/backup-stream";
+import { STREAM_FILES, STREAMS_FOLDER } from "../../../../contracts/backup-stream";
 import { JOBS } from "../../../../contracts/services";
 import { quoteIfNeeded, quoteShellWord, sh, shellCode } from "../../../../contracts/shell";
 import { hostVolume } from "../../../../contracts/volumes";
 import { RESTORE_STATE_FILE } from "../plan/node-facts";
 import { buildOpenRepositoryCommands, buildResticSecretFiles, type ResticRepository } from "../node/repository";
 import { wrapRemoteShellScript } from "../node/shell";
-import type { BackupStreamReplayRange } from "../types";
-
-/** Returns the folder into which a restic snapshot of the backup stream (WAL and object versions) is extracted. */
-export function backupStreamExtractionFolder(folder: string): string {
-  return `${folder}/raw/replay`;
-}
-
-/**
- * Returns the folder into which a restore fetches the backup stream (WAL and object versions). The source is either a
- * restic snapshot or the node that is still receiving the stream.
- */
-export function fetchedBackupStreamFolder(folder: string): string {
-  return `${backupStreamExtractionFolder(folder)}${STREAM_SNAPSHOT_PATHS.stream}`;
-}
+import type { BackupStreamReplayRange } from "../../../../runtime/restore/restore-point";
 
 /**
  * Returns shell code that creates a restore's folder. It first removes unfinished restores of the same base backup,

@@ -4,6 +4,7 @@
  * renames, and restarts them. A backup that cannot be restored therefore causes no downtime.
  */
 import { DATA_PLANE_JOBS, JOBS } from "../../../../contracts/services";
+import { listRecoverySteps } from "../../../../runtime/restore/steps";
 import { formatBytes } from "../../../command/format";
 import { restoreLockFolder, describeHeldRestoreLock } from "../node/owner";
 import {
@@ -83,11 +84,9 @@ function fetchAndVerifySteps({ from, point }: RestoreRequest, target: NodeFacts)
       ? [{ kind: "pull", node: target.name, images: target.missingImages } as const]
       : []),
     { kind: "fetch", from, node: target.name, way },
-    { kind: "check-files" },
-    ...(point.replay ? [{ kind: "check-stream" } as const] : []),
-    { kind: "prove-database" },
-    { kind: "load-objects" },
-    { kind: "prove-references" },
+    ...listRecoverySteps(point).flatMap((kind): RestoreStep[] =>
+      kind === "prove-database" ? [{ kind }, { kind: "load-objects" }] : [{ kind }],
+    ),
     { kind: point.accept ? "mark-damaged" : "mark-proven" },
   ];
 }

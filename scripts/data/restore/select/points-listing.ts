@@ -1,21 +1,19 @@
 /** Scripts that list a node's backup repository and live streams, and the parsers for their output. */
-import { z } from "zod";
 import { BACKUP_PATHS, parseBackupManifest, SNAPSHOT_TAG, type BackupManifest } from "../../../../contracts/backup";
 import {
   STREAM_FILES,
   STREAM_SNAPSHOT_TAG,
   streamRecoveryPointSchema,
   STREAMS_FOLDER,
-  RESTIC_STREAM_TAG_PREFIXES,
 } from "../../../../contracts/backup-stream";
-import { ProblemError } from "../../../../contracts/problem";
 import { VOLUME_SNAPSHOT_TAG } from "../../../../contracts/service-volumes";
 import { JOBS } from "../../../../contracts/services";
 import { quoteShellWord, sh } from "../../../../contracts/shell";
 import { hostVolume } from "../../../../contracts/volumes";
 import { parseClockStep } from "../../../../runtime/restore/clock-step";
 import { resticRepositoryFolder } from "../plan/node-facts";
-import type { BaseBackup, BackupCatalog, BackupStreamSource } from "../../../../runtime/restore/ranges";
+import { catalogSnapshots, parseSnapshots } from "../../../../runtime/restore/snapshots";
+import type { BackupCatalog, BackupStreamSource } from "../../../../runtime/restore/ranges";
 import {
   resticDockerCommand,
   buildResticSecretFiles,
@@ -115,21 +113,6 @@ export interface BackupListing extends BackupCatalog {
   readonly volumes: readonly VolumeSnapshot[];
 }
 
-const snapshotsSchema = z
-  .array(
-    z.object({
-      id: z.string().regex(/^[0-9a-f]{64}$/),
-      time: z.string(),
-      hostname: z.string(),
-      tags: z.array(z.string()).nullish(),
-      paths: z.array(z.string()).default([]),
-      original: z.string().optional(),
-      /** restic reports a snapshot's summary only since version 0.17. */
-      summary: z.object({ total_bytes_processed: z.number().optional() }).nullish(),
-    }),
-  )
-  .nullable();
-
 /**
  * Parses the output of buildListBackupsScript.
  * @param namespace selects this platform's snapshots: the backup job uses it as restic's host name
@@ -138,58 +121,17 @@ const snapshotsSchema = z
 export function parseBackupListing(lines: readonly string[], node: string, namespace: string): BackupListing {
   const values = (word: string): string[] =>
     lines.filter((line) => line.startsWith(`${word} `)).map((line) => line.slice(word.length + 1));
-  const bases: BaseBackup[] = [];
-  const volumes: VolumeSnapshot[] = [];
-  const streams = values("live").flatMap((line) => parseLiveStream(line, node));
-  const snapshots = parseSnapshots(values("snapshots")[0] ?? "").sort(
-    (a, b) => Date.parse(b.time) - Date.parse(a.time),
-  );
-  for (const { id, time, hostname, tags, paths, original, summary } of snapshots) {
-    if (hostname !== namespace || !tags) continue;
-    volumes.push(
-      ...parseVolumeSnapshot({ id, time: new Date(time), bytes: summary?.total_bytes_processed }, tags, paths),
-    );
-    const tag = (prefix: string): string => tags.find((each) => each.startsWith(prefix))?.slice(prefix.length) ?? "";
-    const { stream, run, base, from, until } = RESTIC_STREAM_TAG_PREFIXES;
-    const step = parseClockStep(tag(RESTIC_STREAM_TAG_PREFIXES.step));
-    const link = { stream: tag(stream), run: tag(run), from: new Date(tag(from)), step };
-    const end = new Date(tag(until));
-    if (tags.includes(SNAPSHOT_TAG))
-      bases.push({
-        id,
-        time: new Date(time),
-        ...(original && { original }),
-        ...(link.stream && link.run && !Number.isNaN(+link.from) && { link }),
-      });
-    else if (tags.includes(STREAM_SNAPSHOT_TAG) && !Number.isNaN(+end))
-      streams.push({
-        stream: link.stream,
-        base: tag(base),
-        source: { kind: "snapshot", id },
-        until: end,
-        step,
-        bytes: summary?.total_bytes_processed,
-      });
-  }
+  const snapshots = parseSnapshots(values("snapshots")[0] ?? "", namespace);
+  const { bases, streams } = catalogSnapshots(snapshots);
   return {
     bases,
-    streams,
-    volumes,
+    streams: [...values("live").flatMap((line) => parseLiveStream(line, node)), ...streams],
+    volumes: snapshots.flatMap(({ id, time, bytes, tags, paths }) =>
+      parseVolumeSnapshot({ id, time, bytes }, tags, paths),
+    ),
     at: new Date(Number.parseFloat(values("now")[0]) * 1_000),
     cached: parseManifests(lines),
   };
-}
-
-function parseSnapshots(printed: string): NonNullable<z.infer<typeof snapshotsSchema>> {
-  try {
-    return snapshotsSchema.parse(JSON.parse(printed)) ?? [];
-  } catch (error) {
-    throw new ProblemError(
-      "no-snapshot-list",
-      {},
-      `restic printed no list of snapshots, so the backups cannot be listed: ${error instanceof z.ZodError ? z.prettifyError(error) : (error as Error).message}`,
-    );
-  }
 }
 
 /**

@@ -13,13 +13,8 @@ import {
   parseManifests,
   type BackupListing,
 } from "./points-listing";
-import {
-  isUnreachableNode,
-  recoveryTargetTime,
-  type NodeFacts,
-  type BackupRepositoryLocation,
-  type UnreachableNode,
-} from "../types";
+import { recoveryTargetTime } from "../../../../runtime/restore/restore-point";
+import { isUnreachableNode, type NodeFacts, type BackupRepositoryLocation, type UnreachableNode } from "../types";
 import { allowInDryRun } from "../../../command/write-guard";
 
 /** How long to wait for the other nodes to connect once one node has listed its backups. SSH's own timeout is 5 s. */

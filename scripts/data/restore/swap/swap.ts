@@ -2,7 +2,7 @@
 import { loadShellScript } from "../../../../constructs/shell-script";
 import { STREAM_SNAPSHOT_PATHS } from "../../../../contracts/backup-stream";
 import { quoteShellWord, sh, shellCode } from "../../../../contracts/shell";
-import { backupStreamExtractionFolder } from "../fetch/fetch";
+import { backupStreamExtractionFolder } from "../../../../runtime/restore/folders";
 import {
   PRE_RESTORE_FOLDER_INFIX,
   PRINT_UNFINISHED_VOLUME_SWAPS_SCRIPT,
@@ -21,15 +21,6 @@ const QUOTED_VOLUME_NAMES = RESTORED_VOLUMES.map(quoteShellWord).join(" ");
 /** Formats a time in UTC for use in file and folder names: 20261126T030000Z. */
 export function formatFileTimestamp(moment: Date): string {
   return moment.toISOString().replace(/[-:]/g, "").replace(/\.\d+/, "");
-}
-
-/** Returns a script that moves the restored Postgres files to pgdata in the new volume. */
-export function buildMovePgdataScript(folder: string, run: string): string {
-  return wrapRemoteShellScript(`volume=${quoteShellWord(`${folder}/volumes/${RESTORED_VOLUMES[0]}`)}
-mkdir -p "$volume"
-chmod 0755 "$volume"
-[ -e "$volume/pgdata" ] || mv ${quoteShellWord(`${run}/postgres`)} "$volume/pgdata"
-chmod 0700 "$volume/pgdata"`);
 }
 
 /**
