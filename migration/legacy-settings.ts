@@ -4,7 +4,7 @@ import { ProblemError } from "../contracts/problem";
 import { decodeTextBytes } from "../contracts/text-file";
 import { parseDotenv, dotenvVariables } from "../scripts/systems/dotenv";
 import type { AppEnvVariables } from "../scripts/systems/legacy/settings/compare";
-import type { LegacyHost } from "../scripts/systems/legacy/types";
+import type { LegacyHost } from "./systems/legacy-host";
 
 type FileReader = Pick<LegacyHost, "readFile" | "envValues">;
 

@@ -10,11 +10,8 @@ import { hereDocument, interpolateShell, sh } from "../../contracts/shell";
 import { EnvironmentError, parseEnvironment } from "../../environments/parse";
 import type { Environment } from "../../environments/schema";
 import { formatFieldPath, valueAtFieldPath, type FieldPath } from "../../environments/schema/paths";
-import {
-  buildReadEnvValuesScript,
-  buildReadFileScript,
-  buildReplaceFileScript,
-} from "../../scripts/systems/legacy/scripts";
+import { buildReadEnvValuesScript, buildReadFileScript } from "../../scripts/systems/legacy/scripts";
+import { buildReplaceFileScript } from "../../migration/systems/legacy-scripts";
 import { wrapToRunInCheckout } from "../../scripts/systems/legacy/shell";
 import { createOperatorCommandHints } from "../../scripts/systems/operator/hints";
 import { buildPostgresContainerIdCommand } from "../../scripts/systems/platform-postgres";

@@ -9,7 +9,7 @@ import { AppSourceCodeReader } from "../../scripts/release/app-source";
 import { createReleaseCommand } from "../../scripts/release/command";
 import { createConvexFunctionOperations } from "../../scripts/release/functions";
 import { createGitRunner, CONVEX_CONFIG_AND_PACKAGE_PATHS } from "../../scripts/systems/app/repository";
-import type { ConvexInstance } from "../../scripts/systems/convex/instance";
+import type { ConvexTransferClient } from "../../migration/systems/convex-transfer";
 import { createConvexQueryClient } from "../../scripts/systems/convex/queries";
 import { parsed } from "../command/support/parsed";
 import { check, log, step } from "../e2e/support/sequence";
@@ -28,7 +28,7 @@ const VALIDATE = ["schemaValidation: false", "schemaValidation: true"] as const;
 
 const convex = new PlatformBackend();
 const app = new AppRepository();
-let instance: ConvexInstance;
+let instance: ConvexTransferClient;
 let platform: PlatformDouble;
 let first: string;
 

@@ -15,7 +15,7 @@ import { LabRegistry } from "../../lab/commands/registry";
 import { synthesizeLab } from "../../lab/commands/terraform";
 import { connect } from "../../scripts/systems/connect";
 import { DockerClient } from "../../scripts/systems/docker";
-import { connectToLegacyHost } from "../../scripts/systems/legacy/connect";
+import { connectToLegacyHost } from "../../migration/systems/legacy-host";
 import { run } from "../../scripts/systems/run";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { describeUnless } from "../systems/terraform/support/terraform";

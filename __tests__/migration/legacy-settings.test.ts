@@ -12,8 +12,7 @@ import { parseEnvironment } from "../../environments/parse";
 import type { Environment } from "../../environments/schema";
 import { formatEnvFile, buildLegacyEnvironment } from "../../lab/doubles/legacy/environment";
 import { readLegacySettings } from "../../migration/legacy-settings";
-import { buildLegacyProcessSettings } from "../../scripts/systems/legacy/connect";
-import { createLegacyHostClient } from "../../scripts/systems/legacy/host";
+import { buildLegacyProcessSettings, createLegacyHostClient } from "../../migration/systems/legacy-host";
 import {
   compareSettings,
   type SettingDifference,

@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { Duration, port } from "../../contracts/units";
 import { parseWorkerList, buildListWorkersScript } from "../../migration/cutover/adapters/worker-list";
-import { createLegacyHostClient } from "../../scripts/systems/legacy/host";
+import { createLegacyHostClient } from "../../migration/systems/legacy-host";
 import { runScript } from "../../scripts/systems/ssh";
 import { MACOS_TOOLS } from "./support/macos-tools";
 

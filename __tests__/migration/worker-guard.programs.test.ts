@@ -7,7 +7,7 @@ import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { Duration } from "../../contracts/units";
-import { createLegacyHostClient } from "../../scripts/systems/legacy/host";
+import { createLegacyHostClient } from "../../migration/systems/legacy-host";
 import { createCheckoutScriptRunner } from "../../scripts/systems/legacy/shell";
 import { createWorkerGuard } from "../../scripts/systems/legacy/worker-guard";
 import { dotenvVariables, parseDotenv } from "../../scripts/systems/dotenv";

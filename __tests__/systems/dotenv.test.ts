@@ -6,8 +6,7 @@ import { join } from "node:path";
 import { readText } from "../../contracts/text-file";
 import { replaceEnvValues, restoreEnvFileVariables } from "../../migration/data-move/env-file";
 import { dotenvVariables, parseDotenv } from "../../scripts/systems/dotenv";
-import { buildLegacyProcessSettings } from "../../scripts/systems/legacy/connect";
-import { createLegacyHostClient } from "../../scripts/systems/legacy/host";
+import { buildLegacyProcessSettings, createLegacyHostClient } from "../../migration/systems/legacy-host";
 import { environment } from "../jobs/support/example-environment";
 
 const checkout = mkdtempSync(join(tmpdir(), "gvfx-dotenv-"));

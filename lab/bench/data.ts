@@ -16,7 +16,7 @@ import { computeAdminKey, parseInstanceSecret } from "../../scripts/systems/conv
 import { createConvexCli } from "../../scripts/systems/convex/cli";
 import { exportSnapshot } from "../../migration/convex/export";
 import { importSnapshot } from "../../migration/systems/convex-import";
-import { ConvexInstance } from "../../scripts/systems/convex/instance";
+import { ConvexTransferClient } from "../../migration/systems/convex-transfer";
 import { writeDataset } from "../dataset/write";
 import { createTerminalProgress } from "../../scripts/command/progress";
 import { pollUntil } from "../../scripts/command/poll";
@@ -76,7 +76,7 @@ const OPERATIONS: Readonly<Record<string, (path: string) => Promise<number>>> = 
   },
   import: async (path) => {
     await importSnapshot(
-      new ConvexInstance(convexDoubleAccess()),
+      new ConvexTransferClient(convexDoubleAccess()),
       { path, bytes: statSync(path).size, sha256: await sha256(path) },
       { recordFolder: join(dirname(path), "imports") },
     );
@@ -84,7 +84,7 @@ const OPERATIONS: Readonly<Record<string, (path: string) => Promise<number>>> = 
   },
   export: async (path) => {
     await exportSnapshot(
-      new ConvexInstance(convexDoubleAccess()),
+      new ConvexTransferClient(convexDoubleAccess()),
       createConvexCli(convexDoubleAccess(), { variables: process.env }),
       exportedSnapshotPath(path),
     );

@@ -17,7 +17,7 @@ import { validateSnapshot } from "../../migration/snapshot/validate";
 import { computeAdminKey } from "../../scripts/systems/convex/admin-key";
 import { createConvexCli } from "../../scripts/systems/convex/cli";
 import { importSnapshot } from "../../migration/systems/convex-import";
-import { ConvexInstance } from "../../scripts/systems/convex/instance";
+import { ConvexTransferClient } from "../../migration/systems/convex-transfer";
 import { DockerClient } from "../../scripts/systems/docker";
 import { EXPORT_PAGE_SIZE_VARIABLE } from "../../scripts/systems/legacy/convex-backend";
 
@@ -34,7 +34,7 @@ const docker = new DockerClient();
 async function withBackend<T>(
   image: string,
   pageSize: number,
-  use: (instance: ConvexInstance) => Promise<T>,
+  use: (instance: ConvexTransferClient) => Promise<T>,
 ): Promise<T> {
   const variables = {
     INSTANCE_NAME: NAME,
@@ -48,7 +48,7 @@ async function withBackend<T>(
       ...Object.entries(variables).flatMap(([name, value]) => ["--env", `${name}=${value}`]),
       image,
     ]);
-    const instance = new ConvexInstance({
+    const instance = new ConvexTransferClient({
       side: "legacy",
       address: `http://${(await docker.text(["port", NAME, "3210"])).trim()}`,
       adminKey: async () => computeAdminKey(NAME, SECRET),

@@ -34,7 +34,8 @@ import { Terraform, type StackId } from "../../scripts/systems/terraform/terrafo
 import { performInitialWorkerHandover } from "./worker-owner";
 import { createWorkerLeaseClients, buildLeaseCommandHints } from "../../scripts/worker/lease-access";
 import type { CutoverSide } from "../../scripts/systems/sides";
-import { connectToLegacyHost, findWorkersWithoutLease } from "../../scripts/systems/legacy/connect";
+import { findWorkersWithoutLease } from "../../scripts/systems/legacy/connect";
+import { connectToLegacyHost } from "../../migration/systems/legacy-host";
 import { connectToProcedureClaimStore } from "../../scripts/procedure/open-claims";
 import { requireNoCrashLoopingContainer } from "./crash-loops";
 import { isOwnStack } from "../../environments/sandbox";

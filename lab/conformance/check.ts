@@ -1,11 +1,11 @@
 /** The context and assertions of a conformance check. */
 import { isDeepStrictEqual, inspect } from "node:util";
 import type { ConvexCli } from "../../scripts/systems/convex/cli";
-import type { ConvexInstance } from "../../scripts/systems/convex/instance";
+import type { ConvexTransferClient } from "../../migration/systems/convex-transfer";
 import type { SnapshotValidationReport } from "../../migration/snapshot/types";
 
 export interface ConformanceContext {
-  readonly instance: ConvexInstance;
+  readonly instance: ConvexTransferClient;
   readonly cli: ConvexCli;
   /** Validation report of the generated test snapshot. */
   readonly dataset: SnapshotValidationReport;

@@ -1,6 +1,6 @@
 /** Conformance checks that move the generated data set in and out of Convex, and then deploy the functions. */
 import { importSnapshot, importSnapshotWithCli } from "../../migration/systems/convex-import";
-import type { ConvexInstance } from "../../scripts/systems/convex/instance";
+import type { ConvexTransferClient } from "../../migration/systems/convex-transfer";
 import { diffSnapshots } from "../../migration/snapshot/diff";
 import { openSnapshot } from "../../migration/snapshot/open";
 import type { SnapshotProblem, SnapshotValidationReport } from "../../migration/snapshot/types";
@@ -19,7 +19,7 @@ function requireNoProblems(problems: readonly SnapshotProblem[]): void {
 /** Asserts that Convex has the snapshot's document counts, sampled documents and files. @throws Error otherwise */
 export async function requireInstanceMatchesSnapshot(
   report: SnapshotValidationReport,
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
 ): Promise<void> {
   const snapshot = await openSnapshot(report.path);
   try {

@@ -2,7 +2,7 @@
 import { createHash, randomBytes } from "node:crypto";
 import type { Value } from "convex/values";
 import { importSnapshot } from "../../migration/systems/convex-import";
-import type { ConvexInstance } from "../../scripts/systems/convex/instance";
+import type { ConvexTransferClient } from "../../migration/systems/convex-transfer";
 import { request, requireJson } from "../../scripts/systems/http";
 import { createChangeLogCheckpoint, findTablesWrittenSince } from "../../migration/convex/write-marker";
 import { requireEqual, type ConformanceCheck } from "./check";
@@ -15,14 +15,14 @@ type StoredFileId = { readonly storageId: string };
 /** Size of the binary test file, which stands for a small model. */
 const BINARY_FILE_BYTES = 2 ** 20;
 
-async function listRuns(instance: ConvexInstance, field: string): Promise<Value[]> {
+async function listRuns(instance: ConvexTransferClient, field: string): Promise<Value[]> {
   const { data } = (await instance.call("query", "ingestion_runs:list", {})) as { data: Record<string, Value>[] };
   return data.map((run) => run[field]);
 }
 
 /** Downloads a stored file, and returns the id in its URL. @throws Error unless it has this content */
 async function requireFileContent(
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
   file: StoredFileId,
   content: string | Uint8Array,
 ): Promise<string> {

@@ -2,7 +2,7 @@
 import { parseJson } from "../../scripts/command/json";
 import { computeAdminKey, parseInstanceSecret } from "../../scripts/systems/convex/admin-key";
 import { callFunction, functionUrl } from "../../scripts/systems/convex/functions";
-import { cancelExportUrlPath, ConvexInstance } from "../../scripts/systems/convex/instance";
+import { cancelExportUrlPath, ConvexTransferClient } from "../../migration/systems/convex-transfer";
 import { createConvexQueryClient } from "../../scripts/systems/convex/queries";
 import { request, type HttpResponse } from "../../scripts/systems/http";
 import { requireEqual, requireFailure, type ConformanceCheck, type ConformanceContext } from "./check";
@@ -10,7 +10,7 @@ import { requireEqual, requireFailure, type ConformanceCheck, type ConformanceCo
 const TEST_VARIABLE_NAME = "GVFX_CONFORMANCE";
 
 function listTablesWithKey({ instance, signal }: ConformanceContext, key: string): Promise<string[]> {
-  return new ConvexInstance({ ...instance.access, adminKey: async () => key }, { signal }).tables();
+  return new ConvexTransferClient({ ...instance.access, adminKey: async () => key }, { signal }).tables();
 }
 
 /** Asserts that a Convex function call failed: status 200, with `reason` as the error's second line. @throws Error */

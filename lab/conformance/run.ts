@@ -9,7 +9,7 @@ import type { ProcessEnvVariables } from "../../scripts/command/io";
 import type { ConvexAdminAccess } from "../../scripts/systems/convex/access";
 import { createConvexCli } from "../../scripts/systems/convex/cli";
 import { readImportTargetContents } from "../../migration/systems/convex-import";
-import { ConvexInstance } from "../../scripts/systems/convex/instance";
+import { ConvexTransferClient } from "../../migration/systems/convex-transfer";
 import { writeDataset } from "../dataset/write";
 import { validateSnapshot } from "../../migration/snapshot/validate";
 import type { ConformanceContext } from "./check";
@@ -51,7 +51,7 @@ export async function* runConformanceChecks(
   access: ConvexAdminAccess,
   { folder, functions, secret, variables, signal }: ConformanceOptions,
 ): AsyncGenerator<ConformanceResult> {
-  const instance = new ConvexInstance(access, { signal });
+  const instance = new ConvexTransferClient(access, { signal });
   const { tables, hasFiles } = await readImportTargetContents(instance);
   if (tables.length > 0 || hasFiles)
     throw new ProblemError(

@@ -1,6 +1,6 @@
 /** Verifies the checksum of each model artefact that a Convex row references, where its bytes are accessible. */
 import { createHash } from "node:crypto";
-import type { ConvexDocument } from "../../scripts/systems/convex/values";
+import type { ConvexDocument } from "../../scripts/systems/convex/instance";
 
 /** Tables whose rows reference a model artefact: model_artifacts stores it, and agent_versions uses it. */
 export const ARTIFACT_TABLES = ["model_artifacts", "agent_versions"] as const;

@@ -26,7 +26,7 @@ import {
   formatSnapshotSummary,
 } from "./format-results";
 import { closeRunningIngestionRuns, formatClosedRuns } from "../../scripts/data/convex/runs";
-import { localDataPath, createConvexClients, type ConvexDependencies } from "../../scripts/data/convex/sides";
+import { localDataPath, createConvexClients, type ConvexDependencies } from "./sides";
 import { createConvexActionFactory, createSideOption, CREDENTIALS_HELP } from "../../scripts/data/convex/action";
 
 interface ConvexCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {

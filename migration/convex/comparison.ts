@@ -10,10 +10,11 @@ import type { SnapshotProblem, SnapshotReader, SnapshotValidationReport, TableDi
 import { ARTIFACT_TABLES, verifyModelArtifact } from "./artifacts";
 import type { ConvexCli } from "../../scripts/systems/convex/cli";
 import { exportSnapshot } from "./export";
-import type { ConvexInstance } from "../../scripts/systems/convex/instance";
+import type { ConvexTransferClient } from "../systems/convex-transfer";
 import { isTooLargeToQuery } from "./query-limit";
 import { checkStoredFiles } from "./stored-files";
-import { listDifferingFields, parseExportedDocument, type ConvexDocument } from "../../scripts/systems/convex/values";
+import { listDifferingFields, parseExportedDocument } from "../../scripts/systems/convex/values";
+import { type ConvexDocument } from "../../scripts/systems/convex/instance";
 import { INGESTION_RUNS_TABLE } from "../../scripts/data/convex/runs";
 import { isIngestionRunClosedByImport } from "./closed-runs";
 
@@ -76,7 +77,7 @@ export interface ComparisonReport {
 export async function compareSnapshotWithInstance(
   report: SnapshotValidationReport,
   snapshot: SnapshotReader,
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
   options: ComparisonOptions = {},
 ): Promise<ComparisonReport> {
   const { criticalTables = [], samples = DEFAULT_SAMPLE_SIZE, progress = silentProgress, signal } = options;
@@ -174,7 +175,7 @@ function countMismatchProblem(
 
 /** Returns a table's oldest and newest documents, keyed by `_id`. */
 async function sampleDocuments(
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
   table: string,
   samples: number,
 ): Promise<Map<string, ConvexDocument>> {
@@ -241,7 +242,7 @@ interface InstanceDiffOptions {
  */
 export async function diffSnapshotWithInstanceExport(
   path: string,
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
   cli: ConvexCli,
   { folder, ...options }: InstanceDiffOptions,
 ): Promise<readonly TableDiff[]> {

@@ -9,7 +9,7 @@ import { errorMessage } from "../../scripts/command/format";
 import type { ProgressReporter } from "../../scripts/command/progress";
 import type { ConvexAdminAccess } from "../../scripts/systems/convex/access";
 import { type ConvexCli, CliFailure } from "../../scripts/systems/convex/cli";
-import { ConvexInstance, type ExportStatus } from "../../scripts/systems/convex/instance";
+import { ConvexTransferClient, type ExportStatus } from "../systems/convex-transfer";
 
 const POLL_INTERVAL = Duration.seconds(1);
 /**
@@ -111,7 +111,7 @@ export async function runExportWithFailureDetection(
   /** Waits for the export and downloads it, if the Convex CLI exited on a status timeout while the export continued. */
   const finishWithoutCli = async (error: unknown): Promise<void> => {
     if (!(error instanceof CliFailure && STATUS_TIMEOUT_PATTERN.test(error.lines.join(" ")))) throw error;
-    const instance = new ConvexInstance(access, { signal });
+    const instance = new ConvexTransferClient(access, { signal });
     // Assume that this command started the newest export, because the Convex CLI polls the status only after its export
     // request was accepted.
     ownId ??= (await instance.latestExport())?.id;
@@ -157,7 +157,7 @@ async function* pollLatestExport(
   interval: Duration,
   signal: AbortSignal,
 ): AsyncGenerator<ExportStatus> {
-  const instance = new ConvexInstance(access, { signal });
+  const instance = new ConvexTransferClient(access, { signal });
   while (!signal.aborted) {
     const latest = await instance.latestExport().catch(() => undefined);
     if (latest && !signal.aborted) yield latest;
@@ -168,7 +168,7 @@ async function* pollLatestExport(
 /** Cancels an export unless it has ended. Reports a failure as progress, so that it does not hide the original error. */
 async function cancelExport(access: ConvexAdminAccess, id: string, progress: ProgressReporter): Promise<void> {
   // Use a new abort signal, because the command's own is already aborted after Ctrl-C.
-  const instance = new ConvexInstance(access, { signal: AbortSignal.timeout(CANCEL_TIMEOUT.milliseconds) });
+  const instance = new ConvexTransferClient(access, { signal: AbortSignal.timeout(CANCEL_TIMEOUT.milliseconds) });
   const step = progress.step(`cancel the export at ${access.side}`);
   try {
     const latest = await instance.latestExport();

@@ -8,7 +8,7 @@ import { keepOutOfGit } from "../../contracts/git-ignore";
 import { Duration } from "../../contracts/units";
 import { silentProgress, type ProgressReporter } from "../../scripts/command/progress";
 import { CliFailure, type ConvexCli } from "../../scripts/systems/convex/cli";
-import { cancelExportUrlPath, type ConvexInstance } from "../../scripts/systems/convex/instance";
+import { cancelExportUrlPath, type ConvexTransferClient } from "../systems/convex-transfer";
 import { runExportWithFailureDetection } from "./export-watch";
 
 /** Maximum wait for another export. Convex runs one at a time, and an export continues after its client is killed. */
@@ -29,7 +29,7 @@ interface ExportOptions {
  * @throws Error if the path exists, CliFailure if the export fails, ProblemError if Convex keeps retrying it
  */
 export async function exportSnapshot(
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
   cli: ConvexCli,
   out: string,
   options: ExportOptions = {},
@@ -73,7 +73,7 @@ export async function exportSnapshot(
 }
 
 async function waitForRunningExport(
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
   deadline: number,
   progress: ProgressReporter,
   signal: AbortSignal | undefined,

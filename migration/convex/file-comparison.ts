@@ -6,7 +6,7 @@ import { openSnapshot } from "../snapshot/open";
 import type { SnapshotValidationReport, TableDiff } from "../snapshot/types";
 import { diffSnapshotWithInstanceExport, compareSnapshotWithInstance, type ComparisonReport } from "./comparison";
 import { requireSafeSqliteTableScan } from "./sqlite-export";
-import { localDataPath, createConvexClients, type ConvexDependencies } from "../../scripts/data/convex/sides";
+import { localDataPath, createConvexClients, type ConvexDependencies } from "./sides";
 
 /** Compares an already validated snapshot with a running Convex. @throws if either cannot be read */
 export async function compareSnapshotWithConvex(

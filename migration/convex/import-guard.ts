@@ -1,6 +1,6 @@
 /** Checks that the nodes have enough disk space before `gvfx data import` runs. */
 import { UserError } from "../../scripts/command/errors";
-import type { ConvexInstance } from "../../scripts/systems/convex/instance";
+import type { ConvexTransferClient } from "../systems/convex-transfer";
 import type { SnapshotValidationReport } from "../snapshot/types";
 import { describeFreeSpaceReadError, findCapacityProblems, formatCapacity, estimateImportDiskSpace } from "./capacity";
 import type { PlatformStorage } from "./platform-storage";
@@ -19,7 +19,7 @@ interface ImportGuardOptions {
  */
 export async function requireImportCapacity(
   storage: PlatformStorage,
-  instance: Pick<ConvexInstance, "imports" | "system">,
+  instance: Pick<ConvexTransferClient, "imports" | "system">,
   { tables, files }: SnapshotValidationReport,
   { yes, say }: ImportGuardOptions,
 ): Promise<string | undefined> {

@@ -1,5 +1,5 @@
 /** Limits queries of large tables: a Convex on SQLite loads a whole table for each page, and blocks meanwhile. */
-import type { ConvexInstance } from "../../scripts/systems/convex/instance";
+import type { ConvexTransferClient } from "../systems/convex-transfer";
 
 /**
  * Maximum rows of a table that may be queried on a SQLite-backed Convex, by purpose. A size estimate must not delay the
@@ -11,7 +11,7 @@ const MAX_ROWS = { estimate: 10_000, verification: 200_000 } as const;
  * Returns whether a table is too large to query safely. A backend that cannot be inspected is assumed to use SQLite.
  */
 export async function isTooLargeToQuery(
-  { access }: Pick<ConvexInstance, "access">,
+  { access }: Pick<ConvexTransferClient, "access">,
   rows: number,
   purpose: keyof typeof MAX_ROWS,
 ): Promise<boolean> {

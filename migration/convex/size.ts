@@ -1,7 +1,7 @@
 /** Describes the size of Convex data in the dimensions that determine an import's duration and disk use. */
 import { z } from "zod";
-import type { ConvexInstance } from "../../scripts/systems/convex/instance";
-import type { ConvexDocument } from "../../scripts/systems/convex/values";
+import type { ConvexTransferClient } from "../systems/convex-transfer";
+import type { ConvexDocument } from "../../scripts/systems/convex/instance";
 import type { StoredFilesSummary, SnapshotTableSummary } from "../snapshot/types";
 import { isTooLargeToQuery } from "./query-limit";
 
@@ -30,7 +30,7 @@ const deployedSchema = z.object({
 });
 
 /** Reads the index counts of the deployed schema. Without a schema, tables have only the built-in indexes. */
-export async function readIndexCountPerTable(instance: Pick<ConvexInstance, "system">): Promise<IndexCounter> {
+export async function readIndexCountPerTable(instance: Pick<ConvexTransferClient, "system">): Promise<IndexCounter> {
   const { active } = z
     .object({ active: z.string().nullish() })
     .parse(await instance.system("_system/frontend/getSchemas:default", {}));
@@ -60,7 +60,7 @@ export function computeDataSize(
  * @param counts document count by table
  */
 export async function estimateDataSize(
-  instance: Pick<ConvexInstance, "access" | "documents" | "files" | "system">,
+  instance: Pick<ConvexTransferClient, "access" | "documents" | "files" | "system">,
   counts: ReadonlyMap<string, number>,
 ): Promise<ConvexDataSize> {
   const tables: Omit<SnapshotTableSummary, "digest">[] = [];

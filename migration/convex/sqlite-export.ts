@@ -5,7 +5,7 @@
 import { Option } from "commander";
 import { Duration } from "../../contracts/units";
 import { UserError } from "../../scripts/command/errors";
-import type { ConvexInstance } from "../../scripts/systems/convex/instance";
+import type { ConvexTransferClient } from "../systems/convex-transfer";
 import { EXPORT_PAGE_SIZE_VARIABLE, type SqliteConvexBackend } from "../../scripts/systems/legacy/convex-backend";
 import { formatBytes, formatDuration } from "../../scripts/command/format";
 import { SQLITE_LOAD_TIME_AND_MEMORY_PER_ROW } from "./reference-figures";
@@ -29,7 +29,7 @@ export interface SqliteExportPlan extends SqliteConvexBackend {
   readonly reloadedRows: number;
 }
 
-type InspectedInstance = Pick<ConvexInstance, "access" | "counts">;
+type InspectedInstance = Pick<ConvexTransferClient, "access" | "counts">;
 
 /**
  * Estimates the memory and time that an export needs, from document counts alone. Returns undefined unless the Convex

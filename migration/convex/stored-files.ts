@@ -7,7 +7,7 @@ import { silentProgress, type ProgressReporter } from "../../scripts/command/pro
 import type { SnapshotProblem, SnapshotReader } from "../snapshot/types";
 import type { StoredFileLookup, DownloadedFileDigest } from "./artifacts";
 import { ConvexFailure } from "../../scripts/systems/convex/api";
-import { storedFileUrlPath, type ConvexInstance, type StoredFile } from "../../scripts/systems/convex/instance";
+import { storedFileUrlPath, type ConvexTransferClient, type StoredFile } from "../systems/convex-transfer";
 import { parseExportedDocument } from "../../scripts/systems/convex/values";
 
 /**
@@ -41,7 +41,7 @@ interface StoredFilesCheckResult extends StoredFileLookup {
  * @throws if the instance does not respond
  */
 export async function checkStoredFiles(
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
   snapshot: SnapshotReader,
   { progress = silentProgress, signal }: { readonly progress?: ProgressReporter; readonly signal?: AbortSignal } = {},
 ): Promise<StoredFilesCheckResult> {
@@ -139,7 +139,7 @@ async function readStorageRows(snapshot: SnapshotReader): Promise<Map<string, Sn
  * storage:getFileUrl if it is deployed, and the snapshot's row (an import preserves the id).
  */
 async function resolveInternalId(
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
   { id, internalId }: StoredFile,
   row: SnapshotRow | undefined,
 ): Promise<string | undefined> {

@@ -1,7 +1,7 @@
 /** Detects writes to a running Convex since a point in time, without exporting it. */
 import { createHash } from "node:crypto";
 import { readDocumentChanges } from "../systems/convex-change-log";
-import type { ConvexInstance } from "../../scripts/systems/convex/instance";
+import type { ConvexTransferClient } from "../systems/convex-transfer";
 import { STORAGE_TABLE } from "../snapshot/members";
 
 /**
@@ -19,7 +19,7 @@ export interface ChangeLogCheckpoint {
   readonly files: string;
 }
 
-type MarkedInstance = Pick<ConvexInstance, "access" | "files">;
+type MarkedInstance = Pick<ConvexTransferClient, "access" | "files">;
 
 /**
  * Records the current change log position and stored files.

@@ -12,7 +12,7 @@ import type { ChangeLogCheckpoint } from "../convex/write-marker";
 import type { HeldClaim } from "../../scripts/procedure/claims";
 import type { CutoverSide } from "../../scripts/systems/sides";
 import type { SnapshotValidationReport, TableDiff } from "../snapshot/types";
-import type { LegacyHost } from "../../scripts/systems/legacy/types";
+import type { LegacyHost } from "../systems/legacy-host";
 import type { LegacyApi } from "../systems/legacy-api";
 
 /** An admin client for legacy's or the platform's Convex. */

@@ -33,12 +33,12 @@ import { createCachingSnapshotValidator } from "./adapters/snapshot-validator";
 import { createConvexAdminClient } from "./adapters/convex-side";
 import { createConvexImportListerOnLegacyHost } from "./adapters/host-convex";
 import { createDataMoveConsulClient } from "./adapters/keys";
-import { connectToLegacyHost } from "../../scripts/systems/legacy/connect";
+import { connectToLegacyHost } from "../systems/legacy-host";
 import { findMissingSafeguards } from "../safeguards";
 import { createTimescaleMover } from "./adapters/timescale";
 import { createLegacyTradeStore } from "./adapters/trade-store";
 import { findEnabledTimescaleFlags } from "./steps/safety-checks";
-import { localDataPath, createConvexClients, type ConvexClients } from "../../scripts/data/convex/sides";
+import { localDataPath, createConvexClients, type ConvexClients } from "../convex/sides";
 
 const API_TOKEN_KEY = "API_TOKEN";
 

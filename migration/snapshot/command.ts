@@ -16,7 +16,7 @@ import { diffSnapshots } from "./diff";
 import { formatSnapshotDiff } from "./text-diff";
 import { SnapshotError, type TableDiff } from "./types";
 import { validateSnapshot } from "./validate";
-import type { ConvexDependencies } from "../../scripts/data/convex/sides";
+import type { ConvexDependencies } from "../convex/sides";
 
 interface SnapshotCommandDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {}
 

@@ -10,7 +10,7 @@ import { quoteServerText } from "../../scripts/command/plain-text";
 import { Unreachable } from "../../scripts/systems/http";
 import type { ConvexCli } from "../../scripts/systems/convex/cli";
 import { ConvexFailure } from "../../scripts/systems/convex/api";
-import type { ConvexInstance, ImportStatus } from "../../scripts/systems/convex/instance";
+import type { ConvexTransferClient, ImportStatus } from "./convex-transfer";
 import { UploadProgressStore, uploadSnapshot, type SnapshotFile, type UploadOptions } from "./convex-upload";
 
 /** Delay between import status checks. Short, because an operator watches the progress. */
@@ -59,7 +59,7 @@ export class ImportFailed extends Error {
 }
 
 /** Returns the target's non-empty tables, and whether it has stored files. */
-export async function readImportTargetContents(instance: ConvexInstance): Promise<ImportTargetContents> {
+export async function readImportTargetContents(instance: ConvexTransferClient): Promise<ImportTargetContents> {
   const tables = [...(await instance.counts())]
     .filter(([, documents]) => documents > 0)
     .map(([name, documents]) => ({ name, documents }));
@@ -72,7 +72,7 @@ export async function readImportTargetContents(instance: ConvexInstance): Promis
  * @throws ImportFailed, or any error from `mayReplace`
  */
 export async function importSnapshot(
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
   snapshot: SnapshotFile,
   options: ImportOptions,
 ): Promise<ImportResult> {
@@ -108,7 +108,7 @@ export async function importSnapshot(
  * @throws CliFailure, or any error from `mayReplace`
  */
 export async function importSnapshotWithCli(
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
   cli: ConvexCli,
   path: string,
   { mayReplace, progress = silentProgress }: Pick<ImportOptions, "mayReplace" | "progress">,
@@ -126,7 +126,7 @@ export async function importSnapshotWithCli(
 }
 
 /** Throws if another import is in progress, because concurrent imports would overwrite each other's data. */
-async function requireNoOtherImport(instance: ConvexInstance, own: string | undefined): Promise<void> {
+async function requireNoOtherImport(instance: ConvexTransferClient, own: string | undefined): Promise<void> {
   const other = (await instance.imports()).find(({ id, state }) => state === "in_progress" && id !== own);
   if (other)
     throw new ConvexFailure(
@@ -138,7 +138,7 @@ async function requireNoOtherImport(instance: ConvexInstance, own: string | unde
 }
 
 async function waitForImport(
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
   importId: string,
   snapshot: SnapshotFile,
   records: UploadProgressStore,
@@ -191,7 +191,7 @@ async function waitForImport(
  * response would gain nothing, and would prolong any trading halt that waits for the import.
  */
 async function pollStatus(
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
   importId: string,
   log: ImportOptions["log"],
 ): Promise<ImportStatus | undefined> {
@@ -213,7 +213,7 @@ async function pollStatus(
  * Confirms a pending import. On an error, checks the import's state: the confirmation may have succeeded although its
  * response was lost.
  */
-async function confirmImport(instance: ConvexInstance, { id }: ImportStatus): Promise<void> {
+async function confirmImport(instance: ConvexTransferClient, { id }: ImportStatus): Promise<void> {
   try {
     await instance.confirmImport(id);
   } catch (error) {

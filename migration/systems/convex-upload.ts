@@ -9,7 +9,7 @@ import { Duration } from "../../contracts/units";
 import { Unreachable } from "../../scripts/systems/http";
 import { silentProgress, type ProgressReporter } from "../../scripts/command/progress";
 import { ConvexFailure } from "../../scripts/systems/convex/api";
-import type { ConvexInstance } from "../../scripts/systems/convex/instance";
+import type { ConvexTransferClient } from "./convex-transfer";
 
 /**
  * The backend's minimum part size, except for the last part. It also requires fewer than 10,000 parts
@@ -121,7 +121,7 @@ export interface UploadOptions {
  * @returns the import's ID, and the number of parts that an earlier run had uploaded
  */
 export async function uploadSnapshot(
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
   snapshot: SnapshotFile,
   options: UploadOptions,
 ): Promise<{ readonly importId: string; readonly resumedParts: number }> {
@@ -182,7 +182,7 @@ export async function uploadSnapshot(
 }
 
 async function startUpload(
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
   name: string,
   snapshot: SnapshotFile,
   { records, partBytes = PART_BYTES }: UploadOptions,

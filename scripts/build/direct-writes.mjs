@@ -18,7 +18,7 @@ const EXEMPT = {
     "runtime/backup/stream-files.ts",
     "runtime/shared/work-report.ts",
     "scripts/release/function-packages.ts",
-    "scripts/systems/convex/instance.ts",
+    "migration/systems/convex-transfer.ts",
     "scripts/systems/terraform/supervisor.cjs",
     "scripts/systems/terraform/synth-process.ts",
   ],

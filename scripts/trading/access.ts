@@ -13,7 +13,7 @@ import {
   type KillSwitchClient,
 } from "../systems/app/kill-switch";
 import type { Connection } from "../systems/connection";
-import { connectToLegacyHost } from "../systems/legacy/connect";
+import { connectToLegacyHostReader } from "../systems/legacy/connect";
 import { readEffectiveEnvValues } from "../systems/legacy/variables";
 import { LEGACY_MACHINE_NAME } from "../systems/machines";
 import { connectToPlatformDatabase } from "../systems/platform-postgres";
@@ -63,7 +63,7 @@ export function createTradingHaltClients(connection: Connection): TradingHaltCli
           createApiKillSwitchClient(url(name, tailnetAddress, env.ports.api), storedToken, side)(action, signal),
     );
   const legacyToken = async (signal: AbortSignal): Promise<string | undefined> =>
-    (await readEffectiveEnvValues(connectToLegacyHost(connection, signal), env.dataMove, [API_TOKEN]))[API_TOKEN];
+    (await readEffectiveEnvValues(connectToLegacyHostReader(connection, signal), env.dataMove, [API_TOKEN]))[API_TOKEN];
   // For legacy's API, try the API token from the secret store first. It usually equals the token on the legacy host,
   // which is slower to read because that needs SSH.
   const viaLegacy = [storedToken, legacyToken].map((token): KillSwitchClient => async (action, signal) => {

@@ -4,10 +4,9 @@ import { once } from "node:events";
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
+import { type ConvexTransferAccess, ConvexTransferClient } from "../../../migration/systems/convex-transfer";
 import { computeAdminKey } from "../../../scripts/systems/convex/admin-key";
 import { createConvexCli } from "../../../scripts/systems/convex/cli";
-import { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { inspectLegacyConvexBackend } from "../../../scripts/systems/legacy/convex-backend";
 import { BASE_SHELL_FUNCTIONS } from "../../../scripts/systems/legacy/shell";
 import { run } from "../../../scripts/systems/run";
@@ -21,8 +20,8 @@ const NAME = environment.dataPlane.convexInstance;
 const runLocally = async (script: string) =>
   (await run("sh", [], { input: `${BASE_SHELL_FUNCTIONS}\n${script}` })).output.split("\n");
 
-export function createClients(access: ConvexAdminAccess) {
-  return { instance: new ConvexInstance(access), cli: createConvexCli(access, { variables: process.env }) };
+export function createClients(access: ConvexTransferAccess) {
+  return { instance: new ConvexTransferClient(access), cli: createConvexCli(access, { variables: process.env }) };
 }
 
 /** By default it stores its data in SQLite and local files, as legacy's does. */
@@ -37,7 +36,7 @@ export class ConvexBackend {
     return `http://127.0.0.1:${this.ports![0]}`;
   }
 
-  access(side: CutoverSide): ConvexAdminAccess {
+  access(side: CutoverSide): ConvexTransferAccess {
     const { address } = this;
     const key = computeAdminKey(NAME, Buffer.from(this.secret, "hex"));
     const inspectBackend = side === "legacy" ? () => inspectLegacyConvexBackend(runLocally, address) : undefined;

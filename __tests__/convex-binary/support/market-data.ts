@@ -3,11 +3,11 @@ import { join } from "node:path";
 import { writeDataset } from "../../../lab/dataset/write";
 import { validateSnapshot } from "../../../migration/snapshot/validate";
 import { importSnapshot } from "../../../migration/systems/convex-import";
-import type { ConvexInstance } from "../../../scripts/systems/convex/instance";
+import type { ConvexTransferClient } from "../../../migration/systems/convex-transfer";
 
 /** Replaces an instance's data with a generated data set. @param folder for working files */
 export async function importDataset(
-  instance: ConvexInstance,
+  instance: ConvexTransferClient,
   folder: string,
   options: Omit<Parameters<typeof writeDataset>[1], "seed">,
 ) {

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { runConformanceChecks, type ConformanceResult } from "../../../lab/conformance/run";
-import { ConvexInstance } from "../../../scripts/systems/convex/instance";
+import { ConvexTransferClient } from "../../../migration/systems/convex-transfer";
 import { problem } from "../../command/support/problem";
 import { DoubleProcess, HAS_BUN } from "./support/double-process";
 
@@ -31,8 +31,8 @@ jest.setTimeout(300_000);
   });
 
   test("the conformance check refuses a Convex that has data, and leaves it unchanged", async () => {
-    const before = await new ConvexInstance(double.access("nomad")).counts();
+    const before = await new ConvexTransferClient(double.access("nomad")).counts();
     await expect(run()).rejects.toThrow(problem("has-data"));
-    expect(await new ConvexInstance(double.access("nomad")).counts()).toEqual(before);
+    expect(await new ConvexTransferClient(double.access("nomad")).counts()).toEqual(before);
   });
 });

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import { exportSnapshot } from "../../../migration/convex/export";
 import { createConvexCli } from "../../../scripts/systems/convex/cli";
-import { ConvexInstance } from "../../../scripts/systems/convex/instance";
+import { ConvexTransferClient } from "../../../migration/systems/convex-transfer";
 import { waitUntil } from "../../support/wait";
 import { DoubleProcess, HAS_BUN } from "./support/double-process";
 
@@ -17,7 +17,7 @@ jest.setTimeout(120_000);
 
   test("interrupting a stuck export cancels it in Convex, so that the next export can run", async () => {
     const access = double.access("legacy");
-    const instance = new ConvexInstance(access);
+    const instance = new ConvexTransferClient(access);
     const run = (includeFiles: boolean, signal?: AbortSignal) =>
       exportSnapshot(
         instance,

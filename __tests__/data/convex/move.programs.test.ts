@@ -10,7 +10,7 @@ import { convexCommands } from "../../../migration/convex/command";
 import { createConvexCli } from "../../../scripts/systems/convex/cli";
 import { exportSnapshot } from "../../../migration/convex/export";
 import { importSnapshotWithCli, importSnapshot } from "../../../migration/systems/convex-import";
-import { ConvexInstance } from "../../../scripts/systems/convex/instance";
+import { ConvexTransferClient } from "../../../migration/systems/convex-transfer";
 import { writeDataset } from "../../../lab/dataset/write";
 import { diffSnapshots } from "../../../migration/snapshot/diff";
 import { openSnapshot } from "../../../migration/snapshot/open";
@@ -29,7 +29,7 @@ withBun("two doubles (skipped without bun: set GVFX_BUN)", () => {
   let folder: string;
   const file = (name: string): string => join(folder, name);
   const at = (double: DoubleProcess, side: "legacy" | "nomad", signal?: AbortSignal) =>
-    new ConvexInstance(double.access(side), { signal });
+    new ConvexTransferClient(double.access(side), { signal });
   const cliOf = (double: DoubleProcess, side: "legacy" | "nomad") =>
     createConvexCli(double.access(side), { variables: process.env });
   const whole = (diffs: readonly { added: number; removed: number; changed: number }[]) =>

@@ -2,7 +2,7 @@ import { estimateDataSize } from "../../../migration/convex/size";
 import { planSqliteExport, requireSafeSqliteTableScan } from "../../../migration/convex/sqlite-export";
 import { estimateTradingHalt, refineDataSizeEstimate } from "../../../migration/data-move/estimate";
 import { Duration } from "../../../contracts/units";
-import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
+import type { ConvexTransferAccess } from "../../../migration/systems/convex-transfer";
 import type { LegacyConvexBackend } from "../../../scripts/systems/legacy/convex-backend";
 import { problems } from "../../migration/data-move/support/run-move";
 
@@ -19,7 +19,7 @@ function convex(backend: LegacyConvexBackend | Error, rows: Record<string, numbe
   const inspectBackend = () => (backend instanceof Error ? Promise.reject(backend) : Promise.resolve(backend));
   return {
     read,
-    access: { inspectBackend } as ConvexAdminAccess,
+    access: { inspectBackend } as ConvexTransferAccess,
     counts: async () => new Map(Object.entries(rows)),
     system: async () => ({}),
     async *files() {},

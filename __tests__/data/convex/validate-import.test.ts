@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { compareSnapshotWithInstance } from "../../../migration/convex/comparison";
 import { formatComparison } from "../../../migration/convex/format-results";
 import { createConvexAdminClient } from "../../../migration/data-move/adapters/convex-side";
-import type { ConvexDocument } from "../../../scripts/systems/convex/values";
+import type { ConvexDocument } from "../../../scripts/systems/convex/instance";
 import { ConvexFake } from "./support/convex-fake";
 import { memorySnapshot } from "./support/memory-snapshot";
 

@@ -2,7 +2,7 @@
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { createChangeLogCheckpoint, findTablesWrittenSince } from "../../../migration/convex/write-marker";
-import type { StoredFile } from "../../../scripts/systems/convex/instance";
+import type { StoredFile } from "../../../migration/systems/convex-transfer";
 
 /** A timestamp that a float cannot represent. */
 const FIRST = BigInt(Date.now() + 60_000) * 1_000_000n + 1n;

@@ -4,7 +4,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { connect } from "../../../scripts/systems/connect";
 import { createConvexAccess } from "../../../scripts/systems/convex/access";
 import { callFunction, type FunctionKind } from "../../../scripts/systems/convex/functions";
-import { ConvexInstance } from "../../../scripts/systems/convex/instance";
+import { ConvexTransferClient } from "../../../migration/systems/convex-transfer";
 import { request } from "../../../scripts/systems/http";
 import type { CutoverSide } from "../../../scripts/systems/sides";
 import { environment, lab } from "./lab-fixture";
@@ -18,8 +18,8 @@ export const convexOn = (node: string): string =>
   `http://127.0.0.1:${lab.published.find(({ machine, port }) => machine === node && port === environment.ports.convex)!.on}`;
 
 /** Returns an admin client of one side's Convex. It keeps the first admin key that it reads. */
-export const connectToConvex = (side: CutoverSide): ConvexInstance =>
-  new ConvexInstance(createConvexAccess(connect(environment, {}), side));
+export const connectToConvex = (side: CutoverSide): ConvexTransferClient =>
+  new ConvexTransferClient(createConvexAccess(connect(environment, {}), side));
 
 export async function callConvex<T>(
   kind: FunctionKind,

@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { port } from "../../../contracts/units";
 import { silentProgress } from "../../../scripts/command/progress";
 import { withDryRun } from "../../../scripts/command/write-guard";
-import { createConvexAccess } from "../../../scripts/systems/convex/access";
+import { createConvexTransferAccess } from "../../../migration/systems/convex-transfer";
 import type { DataMoveClients } from "../../../migration/data-move/clients";
 import { createDataMoveClients } from "../../../migration/data-move/connect";
 import { buildDataMoveSettings } from "../../../migration/data-move/settings";
@@ -74,7 +74,7 @@ test("the preflight of a dry run sends only reads, and still finds a key that th
 test("a dry run may make the reads that follow the first checks", async () => {
   const reads = () =>
     Promise.allSettled([
-      createConvexAccess(connection, "legacy").inspectBackend!(),
+      createConvexTransferAccess(connection, "legacy").inspectBackend!(),
       clients.importsFromHost(server.url),
       clients.host.checkReadiness({}),
       clients.target.counts(),

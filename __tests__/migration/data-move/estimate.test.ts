@@ -14,7 +14,7 @@ import { readEarlierMoveMeasurements } from "../../../migration/data-move/measur
 import { performMove } from "../../../migration/data-move/procedure";
 import type { DataMoveStatusSummary } from "../../../migration/data-move/status";
 import type { ProcedureClaim } from "../../../scripts/procedure/claim-store";
-import type { StoredFile } from "../../../scripts/systems/convex/instance";
+import type { StoredFile } from "../../../migration/systems/convex-transfer";
 import { MemoryJournal, options } from "./support/run-move";
 import { ClientsDouble, SETTINGS } from "./support/clients-double";
 import { Operator } from "./support/operator";

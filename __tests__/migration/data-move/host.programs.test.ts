@@ -19,8 +19,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
 import { createConvexImportListerOnLegacyHost } from "../../../migration/data-move/adapters/host-convex";
-import { createLegacyHostClient, type LegacyProcessSettings } from "../../../scripts/systems/legacy/host";
-import { buildReplaceFileScript } from "../../../scripts/systems/legacy/scripts";
+import { createLegacyHostClient, type LegacyProcessSettings } from "../../../migration/systems/legacy-host";
+import { buildReplaceFileScript } from "../../../migration/systems/legacy-scripts";
 import { runLegacyScript as run } from "../support/macos-tools";
 
 // Starting a shell can take a second on a busy machine.

@@ -14,7 +14,7 @@ import { formatEnvFile, buildLegacyEnvironment } from "../../../lab/doubles/lega
 import { copySnapshotWithEmptiedTables } from "../../../migration/snapshot/reduce";
 import type { ConvexAdminAccess } from "../../../scripts/systems/convex/access";
 import { createConvexCli } from "../../../scripts/systems/convex/cli";
-import { ConvexInstance } from "../../../scripts/systems/convex/instance";
+import { ConvexTransferClient } from "../../../migration/systems/convex-transfer";
 import { JournalFile } from "../../../migration/data-move/journal";
 import { performMove, undoMove, type MoveRunOptions } from "../../../migration/data-move/procedure";
 import { replayJournal } from "../../../migration/data-move/state";
@@ -27,7 +27,7 @@ import { resolveConvexFunctionsSourceCode } from "../../../migration/data-move/a
 import { createCachingSnapshotValidator } from "../../../migration/data-move/adapters/snapshot-validator";
 import { createConvexAdminClient } from "../../../migration/data-move/adapters/convex-side";
 import { createConvexImportListerOnLegacyHost } from "../../../migration/data-move/adapters/host-convex";
-import { createLegacyHostClient } from "../../../scripts/systems/legacy/host";
+import { createLegacyHostClient } from "../../../migration/systems/legacy-host";
 import { silentProgress } from "../../../scripts/command/progress";
 import { diffSnapshots } from "../../../migration/snapshot/diff";
 import { StorageDouble } from "../../data/convex/support/storage-double";
@@ -101,7 +101,7 @@ describeWithBun("a move between two doubles of Convex", () => {
   const opened = (side: "legacy" | "nomad", process: Process) =>
     createConvexAdminClient(
       {
-        instance: new ConvexInstance(access(side, process)),
+        instance: new ConvexTransferClient(access(side, process)),
         cli: createConvexCli(access(side, process), { variables: globalThis.process.env }),
       },
       {

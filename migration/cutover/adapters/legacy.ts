@@ -3,8 +3,8 @@
  * through the environment's commands.
  */
 import { WORKER_LEASE_WRAPPER_NAME } from "../../../scripts/systems/legacy/connect";
-import { createLegacyHostClient, type LegacyProcessSettings } from "../../../scripts/systems/legacy/host";
-import { buildCheckUrlScript, buildStartProcessScript } from "../../../scripts/systems/legacy/scripts";
+import { createLegacyHostClient, type LegacyProcessSettings } from "../../systems/legacy-host";
+import { buildCheckUrlScript, buildStartProcessScript } from "../../systems/legacy-scripts";
 import { createCheckoutScriptRunner, type ScriptRunner } from "../../../scripts/systems/legacy/shell";
 import type { AppEnvVariables } from "../../../scripts/systems/legacy/settings/compare";
 import type { HostProcess } from "../../../scripts/systems/legacy/types";

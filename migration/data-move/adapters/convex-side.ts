@@ -14,7 +14,7 @@ import { createChangeLogCheckpoint, findTablesWrittenSince } from "../../convex/
 import type { ConvexAdminClient } from "../clients";
 import type { SnapshotValidator } from "./snapshot-validator";
 import { closeRunningIngestionRuns, INGESTION_RUNS_TABLE } from "../../../scripts/data/convex/runs";
-import type { ConvexClients } from "../../../scripts/data/convex/sides";
+import type { ConvexClients } from "../../convex/sides";
 
 /**
  * Poll interval for a running import. Importing a GiB takes minutes, and Convex updates the progress every few seconds.

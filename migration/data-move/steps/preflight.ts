@@ -49,9 +49,9 @@ import { buildProcessSearchCommand } from "../../../scripts/systems/legacy/proce
 import {
   DATABASE_WRITER_ENTRY_FILES,
   DATABASE_WRITER_PROCESSES,
-  describeUnreadableConvexUrl,
   type HostStatus,
 } from "../../../scripts/systems/legacy/types";
+import { describeUnreadableConvexUrl } from "../../systems/legacy-host";
 
 export const preflightStep: DataMoveStep<"preflight"> = {
   id: "preflight",

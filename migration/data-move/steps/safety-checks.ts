@@ -11,10 +11,10 @@ import {
 import type { WorkerAndTrafficAssignment, DataMoveClients } from "../clients";
 import {
   DATABASE_WRITER_PROCESSES,
-  describeUnreadableConvexUrl,
   type HostStatus,
   type DatabaseWriterProcess,
 } from "../../../scripts/systems/legacy/types";
+import { describeUnreadableConvexUrl } from "../../systems/legacy-host";
 
 const LOOPBACK_HOSTS = ["localhost", "127.0.0.1", "[::1]"];
 

@@ -11,7 +11,8 @@ import {
 import { restoreEnvFileVariables, replaceEnvValues } from "../env-file";
 import { buildDataMoveReportJson, parseMoveId } from "../evidence-record";
 import { createDataMoveRefusalError, type DataMoveStep, type DataMoveStepContext } from "../step";
-import { DATABASE_WRITER_PROCESSES, describeUnreadableConvexUrl } from "../../../scripts/systems/legacy/types";
+import { DATABASE_WRITER_PROCESSES } from "../../../scripts/systems/legacy/types";
+import { describeUnreadableConvexUrl } from "../../systems/legacy-host";
 import { requireExportHasAllNonEmptyTables, requireUnchangedSinceExport } from "./data";
 import { waitForHealthyApi } from "./stop-writers";
 import { requireNoWritesSinceLegacyStopped } from "./write-activity";

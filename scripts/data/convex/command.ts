@@ -5,18 +5,19 @@ import { EXIT_CODE } from "../../command/exit-codes";
 import type { CommandIo } from "../../command/io";
 import { declareModes } from "../../command/modes";
 import { createContinueWithoutClaimOption, withClaim } from "../../procedure/open-claims";
-import type { CommandContext } from "../../systems/command-context";
 import type { Connection } from "../../systems/connection";
-import { createConvexAccess } from "../../systems/convex/access";
+import { createConvexAccess, type ConvexAdminAccess } from "../../systems/convex/access";
 import { openAdminKeyStore, type AdminKeyStore } from "../../systems/convex/admin-key-store";
 import { ConvexFailure } from "../../systems/convex/api";
+import { ConvexInstance } from "../../systems/convex/instance";
 import { secretStoreName } from "../../systems/secret-store";
 import { CUTOVER_SIDES, type CutoverSide } from "../../systems/sides";
 import { createConvexActionFactory, createSideOption, CREDENTIALS_HELP } from "./action";
 import { closeRunningIngestionRuns, formatClosedRuns } from "./runs";
-import { createConvexClients, type ConvexDependencies } from "./sides";
 
-interface ConvexMaintenanceDependencies extends CommandIo, Pick<ConvexDependencies, "access"> {
+interface ConvexMaintenanceDependencies extends CommandIo {
+  /** Resolves the address and credentials of a side's Convex. @default read from the environment */
+  readonly access?: (connection: Connection, side: CutoverSide) => ConvexAdminAccess | Promise<ConvexAdminAccess>;
   /** Opens the secret store that holds Convex's admin key. @default the environment's secret store */
   readonly keys?: (connection: Connection) => AdminKeyStore;
 }
@@ -33,7 +34,6 @@ export function convexMaintenanceCommands(
 ): Command[] {
   const { keys = openAdminKeyStore, access: open = createConvexAccess } = io;
   const run = createConvexActionFactory(environment, io);
-  const convexOf = ({ signal, say }: CommandContext): ConvexDependencies => ({ signal, say, access: io.access });
 
   const closeRuns = declareModes(new Command("close-runs"), "writes")
     .description("mark running ingestion runs as abandoned; stop the worker first, or its current run is marked too")
@@ -43,7 +43,7 @@ export function convexMaintenanceCommands(
     .addHelpText("after", `${CREDENTIALS_HELP}\n\nExit status: 0 all closed, 1 some could not be closed, 2 error.`)
     .action(
       run(async (task, { on, yes }: { readonly on: CutoverSide; readonly yes: boolean }) => {
-        const { instance } = await createConvexClients(task.connection, on, convexOf(task));
+        const instance = new ConvexInstance(await open(task.connection, on), { signal: task.signal });
         const runs = await withClaim({ ...task, yes }, "import", () => closeRunningIngestionRuns(instance));
         task.printResult({ environment: task.env.name, side: on, ...runs }, () => formatClosedRuns(runs));
         return runs.withoutId.length > 0 ? EXIT_CODE.failed : EXIT_CODE.ok;
@@ -84,10 +84,7 @@ export function convexMaintenanceCommands(
               : `The admin key was computed from INSTANCE_SECRET. It is not stored in ${storeName}; --store does that.`,
           );
         if (show) write(key);
-        const { instance } = await createConvexClients(connection, of, {
-          ...convexOf(task),
-          access: () => ({ ...access, adminKey: async () => key }),
-        });
+        const instance = new ConvexInstance({ ...access, adminKey: async () => key }, { signal: task.signal });
         const tables = await instance.tables().catch((error: unknown) => {
           if (error instanceof ConvexFailure && error.reason === "key-refused") return error;
           throw error;

@@ -4,8 +4,7 @@
  * app's own ingestion_runs:complete, with a summary that names the import.
  */
 import type { Value } from "convex/values";
-import type { ConvexInstance } from "../../systems/convex/instance";
-import type { ConvexDocument } from "../../systems/convex/values";
+import type { ConvexInstance, ConvexDocument } from "../../systems/convex/instance";
 
 export const INGESTION_RUNS_TABLE = "ingestion_runs";
 /** The error_summary written to each run that the import closes. */

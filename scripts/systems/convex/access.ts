@@ -5,7 +5,6 @@ import type { Connection } from "../connection";
 import { createCommandHints } from "../connect";
 import { omitCredentialVariables } from "../credentials";
 import { createLegacyCheckoutScriptRunner } from "../legacy/connect";
-import { inspectLegacyConvexBackend, type LegacyConvexBackend } from "../legacy/convex-backend";
 import { readConvexDevAdminKey } from "../legacy/convex-dev-key";
 import { LOGIN_ENVIRONMENT_SCRIPT, wrapToRunInCheckout, wrapInLoginEnvironment } from "../legacy/shell";
 import { LEGACY_MACHINE_NAME } from "../machines";
@@ -32,8 +31,6 @@ export interface ConvexAdminAccess {
    * key.
    */
   instanceName(): Promise<string>;
-  /** Detects whether Convex on the legacy host uses SQLite or a database server. Unset for Convex on Nomad. */
-  readonly inspectBackend?: () => Promise<LegacyConvexBackend>;
   /** How to find the backend's log, for messages. @default "its log" */
   readonly log?: string;
 }
@@ -50,10 +47,6 @@ export function createConvexAccess(connection: Connection, side: CutoverSide): C
     side,
     address: convexAddress(connection, side),
     adminKey: cached,
-    ...(side === "legacy" && {
-      inspectBackend: () =>
-        inspectLegacyConvexBackend(createLegacyCheckoutScriptRunner(connection), connection.env.legacy.convexUrl),
-    }),
     log:
       side === "nomad"
         ? `its log (${createCommandHints(connection.env).log(JOBS.convex)})`

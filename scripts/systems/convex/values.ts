@@ -4,8 +4,7 @@
  */
 import { isArrayBuffer } from "node:util/types";
 import { jsonToConvex, type Value } from "convex/values";
-
-export type ConvexDocument = Readonly<Record<string, Value | undefined>>;
+import type { ConvexDocument } from "./instance";
 
 /** Matches a JSON string, or a number outside a string. */
 const STRING_OR_NUMBER_PATTERN = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;

@@ -7,37 +7,26 @@ import { runScript } from "../ssh";
 import { type SqlDatabase, buildSqlQueryScript } from "./psql";
 import { createCheckoutScriptRunner, type ScriptRunner } from "./shell";
 import { TIMESCALE_URL_VARIABLE, readEffectiveEnvValues } from "./variables";
-import type { LegacyHost } from "./types";
-import { createLegacyHostClient, type LegacyProcessSettings } from "./host";
+import type { LegacyHostReader } from "./types";
+import { createLegacyHostReader } from "./host";
 import { createWorkerGuard, type WorkerGuard } from "./worker-guard";
 
 /** Command-line substring of the wrapper that runs the worker under its Consul lock (docs/guides/legacy-lease.md). */
 export const WORKER_LEASE_WRAPPER_NAME = "worker-lease";
 
-export function buildLegacyProcessSettings({ legacy, dataMove }: Connection["env"]): LegacyProcessSettings {
-  const { checkout, pidFiles, commands } = legacy;
-  return {
-    checkout,
-    pidFiles,
-    stop: { worker: commands.stopWorker, api: commands.stopApi },
-    start: { worker: commands.startWorker, api: commands.startApi ?? commands.start },
-    grace: dataMove.stopGrace,
-  };
-}
-
-const createScriptRunner = (connection: Connection, signal?: AbortSignal): ScriptRunner => {
+export const createLegacyScriptRunner = (connection: Connection, signal?: AbortSignal): ScriptRunner => {
   const machine = connection.machine(LEGACY_MACHINE_NAME);
   const variables = omitCredentialVariables(connection.variables);
   return (script) => runScript(machine, script, { variables, signal });
 };
 
-/** Returns an SSH client for the legacy host. @throws Error when its host key is unknown */
-export const connectToLegacyHost = (connection: Connection, signal?: AbortSignal): LegacyHost =>
-  createLegacyHostClient(buildLegacyProcessSettings(connection.env), createScriptRunner(connection, signal));
+/** Returns a reader of the legacy host. @throws Error when its host key is unknown */
+export const connectToLegacyHostReader = (connection: Connection, signal?: AbortSignal): LegacyHostReader =>
+  createLegacyHostReader(connection.env.legacy, createLegacyScriptRunner(connection, signal));
 
 /** Returns a runner for scripts in the legacy host's checkout, as its login user. */
 export const createLegacyCheckoutScriptRunner = (connection: Connection, signal?: AbortSignal): ScriptRunner =>
-  createCheckoutScriptRunner(createScriptRunner(connection, signal), connection.env.legacy.checkout);
+  createCheckoutScriptRunner(createLegacyScriptRunner(connection, signal), connection.env.legacy.checkout);
 
 /** Returns the worker guard of legacy's checkout. Connects only when a method is called. */
 export const connectToWorkerGuard = (connection: Connection, signal?: AbortSignal): WorkerGuard =>
@@ -50,7 +39,7 @@ export const connectToWorkerGuard = (connection: Connection, signal?: AbortSigna
 export function connectToLegacyDatabase(connection: Connection, signal?: AbortSignal): SqlDatabase {
   const { dataMove } = connection.env;
   const run = createLegacyCheckoutScriptRunner(connection, signal);
-  const host = connectToLegacyHost(connection, signal);
+  const host = connectToLegacyHostReader(connection, signal);
   return {
     address: "the database of TIMESCALE_URL on the legacy host",
     async query(sql) {
@@ -68,7 +57,7 @@ export function connectToLegacyDatabase(connection: Connection, signal?: AbortSi
  */
 export async function findWorkersWithoutLease(connection: Connection): Promise<readonly string[]> {
   if (connection.env.legacy.retired) return [];
-  const { running, ours, foreign } = (await connectToLegacyHost(connection).inspect()).writers.worker;
+  const { running, ours, foreign } = (await connectToLegacyHostReader(connection).inspect()).writers.worker;
   return [...(running && ours ? [running] : []), ...foreign]
     .filter(({ args }) => !args.includes(WORKER_LEASE_WRAPPER_NAME))
     .map(({ pid, args }) => `process ${pid} (${args})`);

@@ -1,53 +1,26 @@
-/** Implements `LegacyHost` with shell scripts, run over SSH or by any other script runner. */
-import { createHash } from "node:crypto";
+/** Implements `LegacyHostReader` with shell scripts, run over SSH or by any other script runner. */
 import { decodeTextBytes } from "../../../contracts/text-file";
-import type { Duration } from "../../../contracts/units";
-import { pollUntil } from "../../command/poll";
 import { dotenvVariables, parseDotenv } from "../dotenv";
 import { isDescendant, parseParentPids } from "./processes";
-import { findReadinessProblems } from "./readiness";
 import { CONVEX_URL_VARIABLE, TIMESCALE_URL_VARIABLE, POSTGRES_STORAGE_ENV_FLAGS } from "./variables";
 import {
   DATABASE_WRITER_ENTRY_FILES,
   DATABASE_WRITER_PROCESSES,
-  type LegacyFileContent,
   type HostStatus,
-  type LegacyHost,
+  type LegacyHostReader,
   type DatabaseWriterProcess,
   type DatabaseWriterStatus,
 } from "./types";
-import {
-  buildHostInspectionScript,
-  buildReadFileScript,
-  buildCheckUrlScript,
-  buildReplaceFileScript,
-  buildStartProcessScript,
-  buildStopProcessScript,
-  buildReadEnvValuesScript,
-} from "./scripts";
+import { buildHostInspectionScript, buildReadFileScript, buildReadEnvValuesScript } from "./scripts";
 import { createCheckoutScriptRunner, markReadOnly, type ScriptRunner } from "./shell";
-import { buildRemoveWorkerGuardScript } from "./worker-guard";
 
-/** Time allowed for a started process to appear. That normally takes under a second, but longer on a busy host. */
-const START_TIMEOUT_MS = 30_000;
-const POLL_INTERVAL_MS = 500;
-/** Latin-1 maps bytes one to one, so an env file in any encoding is written back unchanged. */
-const BYTE_PRESERVING_ENCODING = "latin1";
-
-export interface LegacyProcessSettings {
+export interface LegacyCheckout {
   readonly checkout: string;
   readonly pidFiles: Readonly<Record<DatabaseWriterProcess, string>>;
-  /** The command that stops each database writer (the worker and the API); undefined to signal its PID instead. */
-  readonly stop: Readonly<Record<DatabaseWriterProcess, string | undefined>>;
-  readonly start: Readonly<Record<DatabaseWriterProcess, string>>;
-  /** Delay before SIGKILL, counted from SIGTERM or from the end of the stop command. */
-  readonly grace: Duration;
 }
 
-export function createLegacyHostClient(commands: LegacyProcessSettings, run: ScriptRunner): LegacyHost {
-  const { checkout, pidFiles, stop, start, grace } = commands;
-  const runInCheckout = createCheckoutScriptRunner(run, checkout);
-  const readInCheckout = markReadOnly(runInCheckout);
+export function createLegacyHostReader({ checkout, pidFiles }: LegacyCheckout, run: ScriptRunner): LegacyHostReader {
+  const readInCheckout = markReadOnly(createCheckoutScriptRunner(run, checkout));
   const inspect = async (): Promise<HostStatus> =>
     parseHostStatus(
       await readInCheckout(
@@ -64,22 +37,6 @@ export function createLegacyHostClient(commands: LegacyProcessSettings, run: Scr
     );
   return {
     inspect,
-    checkReadiness: async ({ commands: others = [], files = [] }) =>
-      findReadinessProblems(runInCheckout, await inspect(), {
-        commands: [...DATABASE_WRITER_PROCESSES.flatMap((name) => [start[name], stop[name] ?? []].flat()), ...others],
-        files,
-      }),
-    reaches: async (url) => (await readInCheckout(buildCheckUrlScript(url))).includes("yes"),
-    async readFile(path): Promise<LegacyFileContent | undefined> {
-      const bytes = findFileContent(await readInCheckout(buildReadFileScript(path)));
-      if (bytes === undefined) return undefined;
-      return {
-        text: bytes.toString(BYTE_PRESERVING_ENCODING),
-        sha256: createHash("sha256").update(bytes).digest("hex"),
-      };
-    },
-    replaceFile: async (path, text, options) =>
-      void (await runInCheckout(buildReplaceFileScript(path, Buffer.from(text, BYTE_PRESERVING_ENCODING), options))),
     async envValues(path, keys) {
       const lines = await readInCheckout(`${buildReadFileScript(path)}\n${buildReadEnvValuesScript(path, keys)}`);
       const bytes = findFileContent(lines) ?? Buffer.alloc(0);
@@ -93,47 +50,15 @@ export function createLegacyHostClient(commands: LegacyProcessSettings, run: Scr
         ...sourced.map((line) => [line.split(" ")[1], decodeEnvValue(line.split(" ")[2])]),
       ]);
     },
-    stop: async (writer) =>
-      void (await runInCheckout(
-        buildStopProcessScript({
-          pidFile: pidFiles[writer],
-          program: DATABASE_WRITER_ENTRY_FILES[writer],
-          command: stop[writer],
-          grace,
-        }),
-      )),
-    async start(writers) {
-      if (writers.includes("worker")) await runInCheckout(buildRemoveWorkerGuardScript());
-      // Start the worker before the API. The API's start script launches every stopped process of the app, so it would
-      // otherwise launch a worker that does not hold the lease (a Consul lock).
-      for (const writer of DATABASE_WRITER_PROCESSES.filter((name) => writers.includes(name))) {
-        if ((await inspect()).writers[writer].running) continue;
-        await runInCheckout(buildStartProcessScript(start[writer]));
-        await waitForProcess(writer, inspect);
-      }
-    },
   };
-}
-
-async function waitForProcess(writer: DatabaseWriterProcess, inspect: () => Promise<HostStatus>): Promise<void> {
-  const isRunning = ({ running, ours }: DatabaseWriterStatus): boolean => running !== undefined && ours;
-  const status = await pollUntil(async () => (await inspect()).writers[writer], isRunning, {
-    ms: START_TIMEOUT_MS,
-    everyMs: POLL_INTERVAL_MS,
-  });
-  if (!isRunning(status))
-    throw new Error(
-      status.running
-        ? `the legacy ${writer} was started, but its pid file names process ${status.running.pid}, which is another program ("${status.running.args}"); see its log on the legacy host`
-        : `the legacy ${writer} was started, but its pid file names no running process after ${START_TIMEOUT_MS / 1_000} s; see its log on the legacy host, then retry`,
-    );
 }
 
 const decodeBase64 = (word = ""): string => Buffer.from(word, "base64").toString("utf8");
 /** Decodes a variable's base64 value, and strips the carriage return left by sourcing a CRLF env file. */
 const decodeEnvValue = (word: string): string => decodeBase64(word).replace(/\r$/, "");
 
-function findFileContent(lines: readonly string[]): Buffer | undefined {
+/** Returns the content in the output of `buildReadFileScript`; undefined if the file does not exist. */
+export function findFileContent(lines: readonly string[]): Buffer | undefined {
   const line = lines.find((text) => text.startsWith("text"));
   return line === undefined ? undefined : Buffer.from(line.slice("text ".length), "base64");
 }

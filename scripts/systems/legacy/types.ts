@@ -40,58 +40,12 @@ export interface HostStatus {
   readonly freeBytes: number;
 }
 
-/** Returns the error message, with a fix, for a running legacy worker or API whose CONVEX_URL cannot be read. */
-export const describeUnreadableConvexUrl = (writer: string): string =>
-  `the legacy host does not show CONVEX_URL in the environment of the running ${writer}, so it may write to the wrong Convex. ` +
-  `Fix: set legacy.host.ssh.user to the user that it runs as, put the variable in backend/.env, and restart it with the app's script`;
-
-export interface LegacyFileContent {
-  readonly text: string;
-  /** SHA-256 of the content, in hexadecimal. `replaceFile` checks it, so that a concurrent change is not lost. */
-  readonly sha256: string;
-}
-
-/** The legacy host. Every method throws when the host cannot be reached. */
-export interface LegacyHost {
+/** Reads the legacy host. Every method throws when the host cannot be reached. */
+export interface LegacyHostReader {
   inspect(): Promise<HostStatus>;
-  /**
-   * Checks that the legacy worker and API can be inspected, stopped and started again. Changes nothing.
-   * @param also further commands that will be run, and files that will be replaced
-   * @returns a message for each problem
-   */
-  checkReadiness(also: {
-    readonly commands?: readonly string[];
-    readonly files?: readonly string[];
-  }): Promise<readonly string[]>;
-  /** Whether an HTTP request from the legacy host to the URL succeeds. */
-  reaches(url: string): Promise<boolean>;
-  /** Reads a file in the checkout; undefined if it does not exist. */
-  readFile(path: string): Promise<LegacyFileContent | undefined>;
-  /**
-   * Replaces a file atomically, and keeps its mode and owner.
-   * @param expected SHA-256 that the file must still have
-   * @param backup path to copy the old file to, unless that path exists
-   * @throws Error when the file has changed since it was read
-   */
-  replaceFile(
-    path: string,
-    text: string,
-    options: { readonly expected: string; readonly backup?: string },
-  ): Promise<void>;
   /**
    * Returns the values of the requested keys that an env file sets. Values from sourcing the file in a shell override
    * parsed ones, because the app's scripts also source it, which expands $VARIABLE references.
    */
   envValues(path: string, keys: readonly string[]): Promise<Readonly<Record<string, string>>>;
-  /**
-   * Stops the legacy worker or API after verifying that its PID belongs to it, and waits for it to exit.
-   * @throws Error when it keeps running, or the PID is another program's
-   */
-  stop(writer: DatabaseWriterProcess): Promise<void>;
-  /**
-   * Starts the given legacy processes unless they are running, the worker before the API. For the worker, first
-   * removes the worker guard, so the caller must have made legacy its owner.
-   * @throws Error when one fails to start
-   */
-  start(writers: readonly DatabaseWriterProcess[]): Promise<void>;
 }

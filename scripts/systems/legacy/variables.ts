@@ -1,6 +1,6 @@
 /** The app's environment variables on the legacy host that the data migration (`gvfx data move`) reads and changes. */
 import { POSTGRES_STORAGE_FLAGS, type PostgresStorageFlag } from "../../../contracts/app-store";
-import type { LegacyHost } from "./types";
+import type { LegacyHostReader } from "./types";
 
 export const CONVEX_URL_VARIABLE = "CONVEX_URL";
 export const TIMESCALE_URL_VARIABLE = "TIMESCALE_URL";
@@ -11,7 +11,7 @@ export const POSTGRES_STORAGE_ENV_FLAGS: readonly PostgresStorageFlag[] = Object
 
 /** The values that the legacy processes get for the given keys: the first env file that sets a key wins. */
 export async function readEffectiveEnvValues(
-  host: LegacyHost,
+  host: LegacyHostReader,
   { envFiles }: { readonly envFiles: readonly string[] },
   keys: readonly string[],
 ): Promise<Readonly<Record<string, string>>> {

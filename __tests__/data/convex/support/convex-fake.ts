@@ -5,8 +5,8 @@ import type { AddressInfo } from "node:net";
 import { convexToJson, jsonToConvex, type Value } from "convex/values";
 import { computeAdminKey } from "../../../../scripts/systems/convex/admin-key";
 import type { ConvexAdminAccess } from "../../../../scripts/systems/convex/access";
-import { ConvexInstance } from "../../../../scripts/systems/convex/instance";
-import type { ConvexDocument } from "../../../../scripts/systems/convex/values";
+import { ConvexTransferClient } from "../../../../migration/systems/convex-transfer";
+import type { ConvexDocument } from "../../../../scripts/systems/convex/instance";
 import { Duration } from "../../../../contracts/units";
 
 export const INSTANCE = "fake";
@@ -74,8 +74,8 @@ export class ConvexFake {
     return { side: "nomad", address: this.url, adminKey: async () => key, instanceName: async () => INSTANCE };
   }
 
-  instance(options: { readonly signal?: AbortSignal; readonly key?: string } = {}): ConvexInstance {
-    return new ConvexInstance(this.access(options.key), {
+  instance(options: { readonly signal?: AbortSignal; readonly key?: string } = {}): ConvexTransferClient {
+    return new ConvexTransferClient(this.access(options.key), {
       signal: options.signal,
       retryEvery: Duration.ms(5),
       retryTimeout: Duration.ms(200),

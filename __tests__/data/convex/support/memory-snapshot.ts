@@ -1,7 +1,7 @@
 /** Builds an in-memory snapshot that holds a backend's rows in export format. */
 import { toCanonicalText } from "../../../../lab/doubles/convex/values/snapshot-notation";
 import type { SnapshotReader, SnapshotValidationReport } from "../../../../migration/snapshot/types";
-import type { ConvexDocument } from "../../../../scripts/systems/convex/values";
+import type { ConvexDocument } from "../../../../scripts/systems/convex/instance";
 
 export function memorySnapshot(
   tables: Readonly<Record<string, readonly ConvexDocument[]>>,

@@ -1,11 +1,14 @@
 /** Creates the Convex client and CLI for one side: the legacy host or Nomad. */
 import { join } from "node:path";
-import type { Environment } from "../../../environments/schema";
-import type { Connection } from "../../systems/connection";
-import type { CutoverSide } from "../../systems/sides";
-import { createConvexAccess, type ConvexAdminAccess } from "../../systems/convex/access";
-import { createConvexCli, type ConvexCli } from "../../systems/convex/cli";
-import { ConvexInstance } from "../../systems/convex/instance";
+import type { Environment } from "../../environments/schema";
+import type { Connection } from "../../scripts/systems/connection";
+import type { CutoverSide } from "../../scripts/systems/sides";
+import { createConvexCli, type ConvexCli } from "../../scripts/systems/convex/cli";
+import {
+  ConvexTransferClient,
+  createConvexTransferAccess,
+  type ConvexTransferAccess,
+} from "../systems/convex-transfer";
 
 /**
  * Returns a path in the environment's local data folder, which holds the operator's snapshots, upload records and
@@ -23,11 +26,11 @@ export interface ConvexDependencies {
    * Resolves the address and credentials of Convex on the legacy host or on Nomad.
    * @default read from the environment
    */
-  readonly access?: (connection: Connection, side: CutoverSide) => ConvexAdminAccess | Promise<ConvexAdminAccess>;
+  readonly access?: (connection: Connection, side: CutoverSide) => ConvexTransferAccess | Promise<ConvexTransferAccess>;
 }
 
 export interface ConvexClients {
-  readonly instance: ConvexInstance;
+  readonly instance: ConvexTransferClient;
   readonly cli: ConvexCli;
 }
 
@@ -37,11 +40,11 @@ export interface ConvexClients {
 export async function createConvexClients(
   connection: Connection,
   side: CutoverSide,
-  { signal, say, access = createConvexAccess }: ConvexDependencies,
+  { signal, say, access = createConvexTransferAccess }: ConvexDependencies,
 ): Promise<ConvexClients> {
   const opened = await access(connection, side);
   return {
-    instance: new ConvexInstance(opened, { signal }),
+    instance: new ConvexTransferClient(opened, { signal }),
     cli: createConvexCli(opened, { variables: connection.variables, signal, onLine: say }),
   };
 }
