@@ -103,7 +103,7 @@ test.each([0, -3_600_000])(
     clockStep = step;
     start();
     await run(12);
-    expect(alerts).toMatchObject([{ cause: "reboot", summary: expect.stringContaining("ran for 30 s") }]);
+    expect(alerts).toMatchObject([{ cause: "reboot", summary: expect.stringContaining("ran for 30.0 s") }]);
   },
 );
 

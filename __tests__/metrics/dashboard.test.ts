@@ -1,10 +1,9 @@
 /** Tests the dashboard's status cards, time axis and event detection. */
 import { defineDashboard } from "../../constructs/metrics/dashboard";
 import type { GraphAnnotation } from "../../contracts/dashboard";
-import { formatTimeAxisLabels, formatTime } from "../../runtime/dashboard/format";
+import { formatSeconds, formatTimeAxisLabels, formatTime } from "../../runtime/dashboard/format";
 import { buildStatusCards, type PrometheusInstantSample } from "../../runtime/dashboard/state";
 import { findTimelineEvents, computeQueryWindow, type PrometheusRangeSeries } from "../../runtime/dashboard/timeline";
-import { formatDuration } from "../../runtime/shared/format";
 import { environment } from "../jobs/support/example-environment";
 
 const { state } = defineDashboard(environment);
@@ -56,7 +55,7 @@ describe("the dashboard's status cards", () => {
     const positionSizes = [size(1, "BTC-USDT", "app"), size(1, "BTC-USDT", "exchange"), size(2, "XAUT-USDT", "app")];
     expect(buildStatusCards(state, { positionSizes, positionsAge: [sample(40)] })[2].detail).toBe(
       "XAUT-USDT long: app 2, exchange not read; BTC-USDT long: app 1, exchange 1. " +
-        `Compared ${formatDuration(40)} ago. Run gvfx trading status`,
+        `Compared ${formatSeconds(40)} ago. Run gvfx trading status`,
     );
   });
 
@@ -162,5 +161,11 @@ test.each<[when: GraphAnnotation["when"], samples: Record<number, number>, event
 );
 
 test("rounding a duration carries into the next unit, so 59.7 s is shown as 1 min", () => {
-  expect([0, 0.25, 59.7, 119.7, 3725].map(formatDuration)).toEqual(["0 s", "250 ms", "1 min", "2 min", "1 h 2 min"]);
+  expect([0, 0.25, 59.7, 119.7, 3725].map(formatSeconds)).toEqual([
+    "0.0 s",
+    "250 ms",
+    "59.7 s",
+    "1 min 59 s",
+    "1 h 2 min",
+  ]);
 });

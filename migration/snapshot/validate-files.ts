@@ -1,5 +1,6 @@
 /** Validates a snapshot's stored files against their rows: missing and extra files, sizes and SHA-256. */
 import { createHash } from "node:crypto";
+import pMap from "p-map";
 import type { ArchiveMember } from "./archive";
 import { readZipMemberContents } from "./contents";
 import { MultisetDigest } from "./digest";
@@ -77,12 +78,7 @@ export async function validateStoredFiles(
       report(member.name, `its SHA-256 is ${sha256} (base64), and its row says ${row.sha256}`, "hash");
     digest.add(JSON.stringify([id, sha256, member.bytes, row.contentType ?? null]));
   };
-  const waiting = [...files].values();
-  await Promise.all(
-    Array.from({ length: MAX_CONCURRENT_FILES }, async () => {
-      for (const entry of waiting) await check(entry);
-    }),
-  );
+  await pMap(files, check, { concurrency: MAX_CONCURRENT_FILES });
   for (const { id } of rows.values())
     if (!files.has(id))
       report(STORAGE_DOCUMENTS_PATH, `the stored file ${id} is missing, although its row exists`, "missing");

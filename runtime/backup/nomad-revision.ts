@@ -4,13 +4,14 @@
  */
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
+import { Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGunzip } from "node:zlib";
 import { decodeMultiStream } from "@msgpack/msgpack";
+import { createTarDecoder } from "modern-tar";
 
 /** Age at which a Nomad snapshot is stored again even if its revision (a hash of only part of the state) is equal. */
 export const NOMAD_SNAPSHOT_MAX_AGE_MS = 8 * 3_600_000;
-const TAR_BLOCK_BYTES = 512;
 /** Nomad status variables that the revision hash ignores: jobs rewrite them constantly, and also after a restore. */
 const STATUS_VARIABLES = /^gvfx\/(backup|guardian|cutover\/guardian)\//;
 /** Nomad state tables in which any change alters the revision. */
@@ -22,10 +23,19 @@ const RECORD_KINDS = ["table", "variable", "job", "node"];
 /** Returns the revision of a Nomad snapshot file. @throws Error if the file is not in the expected format */
 export async function hashNomadSnapshotState(file: string, now: number): Promise<string> {
   const lines = new Set<string>();
-  await pipeline(createReadStream(file), createGunzip(), async (archive: AsyncIterable<Buffer>) => {
-    for await (const record of decodeMultiStream(extractTarEntry(archive, "state.bin")))
-      if (record && typeof record === "object") lines.add(describeRecord(record as Record<string, unknown>));
-  });
+  const archive = createTarDecoder({ strict: true });
+  const readState = async (): Promise<void> => {
+    for await (const { header, body } of archive.readable)
+      // Discard other entries by reading them: after `body.cancel()`, modern-tar 0.8.7 can stall on the next one.
+      if (header.name !== "state.bin") await body.pipeTo(new WritableStream());
+      else
+        for await (const record of decodeMultiStream(body))
+          if (record && typeof record === "object") lines.add(describeRecord(record as Record<string, unknown>));
+  };
+  await Promise.all([
+    pipeline(createReadStream(file), createGunzip(), Writable.fromWeb(archive.writable)),
+    readState(),
+  ]);
   const sorted = [...lines].sort();
   const missing = RECORD_KINDS.filter((kind) => !sorted.some((line) => line.startsWith(kind)));
   if (missing.length > 0)
@@ -44,26 +54,4 @@ function describeRecord(record: Record<string, unknown>): string {
     return STATUS_VARIABLES.test(Path) ? "" : `variable ${Namespace} ${Path} ${ModifyIndex}`;
   if (ParentID === "" && JobModifyIndex) return `job ${Namespace} ${ID} ${JobModifyIndex}`;
   return "SchedulingEligibility" in record ? `node ${ID} ${record.SchedulingEligibility}` : "";
-}
-
-/** Yields the content of one file of a tar archive, and reads the archive to its end. */
-async function* extractTarEntry(archive: AsyncIterable<Buffer>, name: string): AsyncIterable<Buffer> {
-  let unread: Buffer = Buffer.alloc(0);
-  let [entryBytesLeft, wantedBytesLeft] = [0, 0];
-  for await (const chunk of archive) {
-    unread = Buffer.concat([unread, chunk]);
-    while (unread.length >= TAR_BLOCK_BYTES) {
-      const part = unread.subarray(0, entryBytesLeft || TAR_BLOCK_BYTES);
-      unread = unread.subarray(part.length);
-      if (entryBytesLeft > 0) {
-        if (wantedBytesLeft > 0) yield part.subarray(0, wantedBytesLeft);
-        entryBytesLeft -= part.length;
-        wantedBytesLeft -= part.length;
-      } else {
-        const size = parseInt(part.toString("latin1", 124, 136), 8) || 0;
-        entryBytesLeft = Math.ceil(size / TAR_BLOCK_BYTES) * TAR_BLOCK_BYTES;
-        wantedBytesLeft = part.toString("latin1").startsWith(`${name}\0`) ? size : 0;
-      }
-    }
-  }
 }

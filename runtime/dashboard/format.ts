@@ -17,8 +17,12 @@ export function formatTimeAxisLabels(times: readonly number[]): string[] {
   return times.map((at) => new Date(at * 1000).toLocaleString(undefined, options));
 }
 
+/** Formats a duration that is given in seconds, as Prometheus reports it. */
+export const formatSeconds = (seconds: number): string =>
+  formatDuration(seconds * 1_000, seconds > 0 && seconds < 1 ? "precise" : undefined);
+
 export const FORMATTERS_BY_UNIT: Readonly<Record<Panel["unit"], (value: number) => string>> = {
-  seconds: formatDuration,
+  seconds: formatSeconds,
   days: (value) => `${Math.round(value)} d`,
   bytes: formatBytes,
   percent: (value) => `${value.toFixed(value < 10 ? 1 : 0)} %`,

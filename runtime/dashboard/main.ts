@@ -1,7 +1,6 @@
 /** Entry point of the metrics page: runs the Prometheus queries defined in screen.json and renders the results. */
 import type { Dashboard } from "../../contracts/dashboard";
-import { formatDuration } from "../shared/format";
-import { formatTime } from "./format";
+import { formatSeconds, formatTime } from "./format";
 import { drawGraph } from "./graph";
 import { buildStatusCards, type PrometheusInstantSample } from "./state";
 import {
@@ -126,8 +125,8 @@ function showEvents(events: readonly TimelineEvent[], { to, step }: TimeWindow):
         until === undefined
           ? ""
           : ongoing
-            ? ` (${formatDuration(to - at)}, ongoing)`
-            : ` (${formatDuration(Math.max(until - at, step))})`;
+            ? ` (${formatSeconds(to - at)}, ongoing)`
+            : ` (${formatSeconds(Math.max(until - at, step))})`;
       return createElement("li", "", createElement("time", "", formatTime(at)), ` ${text}${duration}`);
     });
   setChildren("events", ...(items.length > 0 ? items : [createElement("li", "", "None in this time range.")]));

@@ -1,7 +1,6 @@
 /** Computes the metrics page's status cards. Missing data is shown as unknown, never as healthy. */
 import type { StatusSummaryConfig } from "../../contracts/dashboard";
-import { formatDuration } from "../shared/format";
-import { formatTime } from "./format";
+import { formatSeconds, formatTime } from "./format";
 
 /** One element of a Prometheus instant query's result. `value` is `[Unix time, value]`. */
 export interface PrometheusInstantSample {
@@ -92,7 +91,7 @@ function positionsStatus(results: QueryResults): CardStatus {
   if (enabled === 0)
     return { level: "unknown", value: "Not compared", detail: "No key, the check is off, or the data has not moved" };
   const sizes = describePositionSizes(results.positionSizes ?? []);
-  const compared = Number.isFinite(age) ? `Compared ${formatDuration(age)} ago` : "Not compared yet";
+  const compared = Number.isFinite(age) ? `Compared ${formatSeconds(age)} ago` : "Not compared yet";
   const detail = (...parts: string[]): string => [sizes, ...parts].filter(Boolean).join(". ");
   if (differences > 0 || unsettled > 0) {
     const value = differences > 0 ? `Differences: ${differences}` : `Unsettled orders: ${unsettled}`;
@@ -156,9 +155,9 @@ function nodesStatus(names: readonly string[], samples: readonly PrometheusInsta
 /** Returns the status of the backup lag, which is critical above `limit` seconds. */
 function backupLagStatus(limit: number, samples: readonly PrometheusInstantSample[]): CardStatus {
   const lag = Number(samples[0]?.value[1]);
-  const detail = `Current RPO. Alert threshold: ${formatDuration(limit)}`;
+  const detail = `Current RPO. Alert threshold: ${formatSeconds(limit)}`;
   if (!Number.isFinite(lag)) return { level: "unknown", value: "No data", detail };
-  return { level: lag > limit ? "critical" : "healthy", value: formatDuration(lag), detail };
+  return { level: lag > limit ? "critical" : "healthy", value: formatSeconds(lag), detail };
 }
 
 /** Returns the worst restore rehearsal state among the backup repositories, and each repository's last success. */

@@ -133,7 +133,7 @@ export class MonitoringGapMonitor {
     };
     const [bound, startBound] = before.stopped ? ["", ""] : ["up to ", "its last checkpoint at "];
     const summary =
-      `No guardian ran for ${bound}${formatDuration(gapMs / 1_000)}, from ${startBound}${formatTime(from)} to ${formatTime(to)}. ` +
+      `No guardian ran for ${bound}${formatDuration(gapMs)}, from ${startBound}${formatTime(from)} to ${formatTime(to)}. ` +
       `${causes[cause]}. Ingestion and trading may have stopped without an alert. ` +
       "Fix: run gvfx status, and check that the trading agent runs and that the positions match the exchange's.";
     const facts = { from: new Date(from).toISOString(), to: new Date(to).toISOString(), cause };

@@ -1,24 +1,20 @@
-/** Formats durations and sizes for alerts, logs and the metrics page. */
+/** Formats durations and sizes for the CLI, alerts, logs and the metrics page. */
+import prettyBytes from "pretty-bytes";
+import prettyMs from "pretty-ms";
 
-const DURATION_UNITS: readonly (readonly [string, number])[] = [
-  ["d", 86_400],
-  ["h", 3600],
-  ["min", 60],
-  ["s", 1],
-];
-
-/** Formats a duration in its two largest units, such as "1 h 2 min". */
-export function formatDuration(seconds: number): string {
-  if (seconds > 0 && seconds < 1) return `${Math.round(seconds * 1000)} ms`;
-  const whole = Math.round(seconds);
-  const first = DURATION_UNITS.findIndex(([, size]) => whole >= size);
-  if (first < 0) return "0 s";
-  const [[unit, size], next] = DURATION_UNITS.slice(first);
-  const rest = next ? Math.floor((whole % size) / next[1]) : 0;
-  return `${Math.floor(whole / size)} ${unit}${rest > 0 ? ` ${rest} ${next[0]}` : ""}`;
+/**
+ * Formats a duration in at most two units, for example "4.2 s", "3 min 12 s" or "2 d".
+ * @param style "precise" is for measurements: it uses only milliseconds and seconds, as in "240 ms" or "86.5 s"
+ */
+export function formatDuration(ms: number, style?: "precise"): string {
+  if (style === "precise" && Math.round(ms) < 1_000) return `${Math.round(ms)} ms`;
+  if (style === "precise" || ms < 60_000 || !Number.isFinite(ms)) return `${(ms / 1_000).toFixed(1)} s`;
+  return prettyMs(ms, { unitCount: 2, hideYear: true, hideSeconds: ms >= 3_600_000, secondsDecimalDigits: 0 })
+    .replace("m", "min")
+    .replace(/[a-z]+/g, " $&");
 }
 
-/** Formats a size, such as "230 MiB" or "1.5 GiB". */
+/** Formats a size in the binary units of the environment file, for example "230 MiB" or "4.66 GiB". */
 export function formatBytes(bytes: number): string {
-  return bytes < 2 ** 30 ? `${Math.round(bytes / 2 ** 20)} MiB` : `${(bytes / 2 ** 30).toFixed(1)} GiB`;
+  return Number.isFinite(bytes) ? prettyBytes(Math.round(bytes), { binary: true }) : `${bytes} B`;
 }

@@ -142,7 +142,7 @@ const refusals: readonly (readonly [string, Partial<RestoreFacts>, Partial<Resto
     "no room",
     { nodes: [node("server-1", { freeBytes: 2 ** 30 }), node("server-2")] },
     {},
-    /1\.0 GiB.*1\.7 GiB.*--discard-old --node server-1/,
+    / 1 GiB.*1\.65 GiB.*--discard-old --node server-1/,
   ],
   [
     "backups on a node that does not answer",

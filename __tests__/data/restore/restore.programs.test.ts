@@ -163,6 +163,7 @@ const root = (node: string): string => join(folder, node);
       [/\d{4}-\d\d-\d\dT[\d:.]+Z/g, "‹time›"],
       [/\b(\d+ min( \d+ s)?|\d+\.\d s)(?= old|  ‹the date)/g, "‹n›"],
       [/ age +/g, " age  "],
+      [/ Postgres +objects/g, " Postgres  objects"],
       [/^lag +\d+ min( \d+ s)?/gm, "lag ‹n› s"],
       [/ +[\d.]+ s\b/g, " ‹n› s"],
       [/\b1\d\.0, [\d.]+ MiB/g, "‹version›, ‹size›"],

@@ -337,7 +337,7 @@ describe("nodes that cannot be logged in to", () => {
       [/\b[\d.]+ ms\b|(?<=machine within |±)\d\.\d s|\b\d\.\d s(?= behind| ahead)/g, "‹n› ms"],
       // The clocks are real: a reading can be just outside its uncertainty, and still pass.
       [/‹n› ms (behind|ahead of) this machine \(±‹n› ms\)/g, "matches this machine within ‹n› ms"],
-      [/\b[\d.]+ GiB are free\b/g, "‹n› GiB are free"],
+      [/\b[\d.]+ [GT]iB are free\b/g, "‹n› GiB are free"],
       [/\b20\d\d-\d\d-\d\d\b/g, "‹day›"],
     ]);
   });

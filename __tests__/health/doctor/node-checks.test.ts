@@ -143,7 +143,7 @@ describe("disk space", () => {
     expect(checkNodeDiskSpace(env, dataNode, shared(59.9))).toMatchObject({
       verdict: "fail",
       detail:
-        "59.9 GiB free for /var/lib/nomad, /var/lib/consul, /var/lib/docker, /srv/gvfx, which need 60.0 GiB (/dev/sda1 on /)",
+        "59.9 GiB free for /var/lib/nomad, /var/lib/consul, /var/lib/docker, /srv/gvfx, which need 60 GiB (/dev/sda1 on /)",
     });
   });
 
@@ -175,9 +175,7 @@ describe("disk space", () => {
   test("without marketDataRetention, a disk that holds 40 days is too small, and the warning names the horizon and both fixes", () => {
     expect(withSharedDisk({}, 95)).toMatchObject({
       warning: true,
-      detail: expect.stringMatching(
-        /need 475.7 GiB \(room for 40 days.*365 days of 8 pairs without marketDataRetention/,
-      ),
+      detail: expect.stringMatching(/need 476 GiB \(room for 40 days.*365 days of 8 pairs without marketDataRetention/),
       fix: expect.stringMatching(/Enlarge the disk.*set marketDataRetention once legacy is retired/),
     });
   });

@@ -22,7 +22,7 @@ const MAX_HISTORY = 20;
 const FORGET_UNCONFIRMED_AFTER_MS = 3_600_000;
 /** Time for a restarted guardian to detect its stored alert conditions again. */
 const REDISCOVERY_MS = 180_000;
-const STABLE_AFTER = formatDuration(STABLE_AFTER_MS / 1_000);
+const STABLE_AFTER = formatDuration(STABLE_AFTER_MS);
 
 export interface StoredAlertCondition {
   readonly key: string;

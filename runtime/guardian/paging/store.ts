@@ -118,7 +118,7 @@ export class PageStore {
   repeat(id: string): void {
     const [page, message] = [this.pages.get(id), this.describe(id)];
     if (!page || !message) return;
-    const age = formatDuration((this.now() - page.record.since) / 1_000);
+    const age = formatDuration(this.now() - page.record.since);
     this.send(page, "reminder", { ...message, summary: `Still open after ${age} (${id}): ${message.summary}` });
   }
 
