@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
-import { inspectLegacyConvexBackend } from "../../scripts/systems/legacy/convex-backend";
+import { inspectLegacyConvexBackend } from "../../migration/systems/legacy-convex-backend";
 import { readConvexDevAdminKey } from "../../scripts/systems/legacy/convex-dev-key";
 import { MACOS_TOOLS, runLegacyScript } from "./support/macos-tools";
 

@@ -1,6 +1,6 @@
 import { findUnwritableConsulKeys } from "../../migration/key-permissions";
 import { UnexpectedResponse } from "../../scripts/systems/http";
-import { parseProgramNames } from "../../scripts/systems/legacy/readiness";
+import { parseProgramNames } from "../../migration/systems/legacy-readiness";
 
 test.each([
   ["systemctl --user start gvfx-worker", ["systemctl"]],

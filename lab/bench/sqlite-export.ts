@@ -19,7 +19,7 @@ import { createConvexCli } from "../../scripts/systems/convex/cli";
 import { importSnapshot } from "../../migration/systems/convex-import";
 import { ConvexTransferClient } from "../../migration/systems/convex-transfer";
 import { DockerClient } from "../../scripts/systems/docker";
-import { EXPORT_PAGE_SIZE_VARIABLE } from "../../scripts/systems/legacy/convex-backend";
+import { EXPORT_PAGE_SIZE_VARIABLE } from "../../migration/systems/legacy-convex-backend";
 
 /** Name of the container, its volume and its Convex instance. */
 const NAME = `gvfx-bench-sqlite-${process.pid}`;

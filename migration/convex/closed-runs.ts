@@ -4,7 +4,7 @@ import {
   OPTIONAL_RUN_FIELDS,
   RUN_CLOSED_BY_IMPORT_ERROR_SUMMARY,
 } from "../../scripts/data/convex/runs";
-import { listDifferingFields } from "../../scripts/systems/convex/values";
+import { listDifferingFields } from "../systems/convex-values";
 import { type ConvexDocument } from "../../scripts/systems/convex/instance";
 
 /** Fields of an ingestion run that change when it is marked as ended after an import. */

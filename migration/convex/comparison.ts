@@ -13,7 +13,7 @@ import { exportSnapshot } from "./export";
 import type { ConvexTransferClient } from "../systems/convex-transfer";
 import { isTooLargeToQuery } from "./query-limit";
 import { checkStoredFiles } from "./stored-files";
-import { listDifferingFields, parseExportedDocument } from "../../scripts/systems/convex/values";
+import { listDifferingFields, parseExportedDocument } from "../systems/convex-values";
 import { type ConvexDocument } from "../../scripts/systems/convex/instance";
 import { INGESTION_RUNS_TABLE } from "../../scripts/data/convex/runs";
 import { isIngestionRunClosedByImport } from "./closed-runs";

@@ -6,7 +6,7 @@ import { Option } from "commander";
 import { Duration } from "../../contracts/units";
 import { UserError } from "../../scripts/command/errors";
 import type { ConvexTransferClient } from "../systems/convex-transfer";
-import { EXPORT_PAGE_SIZE_VARIABLE, type SqliteConvexBackend } from "../../scripts/systems/legacy/convex-backend";
+import { EXPORT_PAGE_SIZE_VARIABLE, type SqliteConvexBackend } from "../systems/legacy-convex-backend";
 import { formatBytes, formatDuration } from "../../scripts/command/format";
 import { SQLITE_LOAD_TIME_AND_MEMORY_PER_ROW } from "./reference-figures";
 

@@ -8,7 +8,7 @@ import type { SnapshotProblem, SnapshotReader } from "../snapshot/types";
 import type { StoredFileLookup, DownloadedFileDigest } from "./artifacts";
 import { ConvexFailure } from "../../scripts/systems/convex/api";
 import { storedFileUrlPath, type ConvexTransferClient, type StoredFile } from "../systems/convex-transfer";
-import { parseExportedDocument } from "../../scripts/systems/convex/values";
+import { parseExportedDocument } from "../systems/convex-values";
 
 /**
  * Number of parallel file downloads. Sequential downloads mostly wait for responses, and more would only queue at the

@@ -9,7 +9,7 @@ import { ConvexFailure } from "../../scripts/systems/convex/api";
 import { ConvexInstance, type ConvexDocument } from "../../scripts/systems/convex/instance";
 import { request } from "../../scripts/systems/http";
 import { createLegacyCheckoutScriptRunner } from "../../scripts/systems/legacy/connect";
-import { inspectLegacyConvexBackend, type LegacyConvexBackend } from "../../scripts/systems/legacy/convex-backend";
+import { inspectLegacyConvexBackend, type LegacyConvexBackend } from "./legacy-convex-backend";
 import type { CutoverSide } from "../../scripts/systems/sides";
 
 /** Timeout for each chunk of a stored file, which the backend fetches from its object store. */

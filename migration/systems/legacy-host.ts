@@ -5,7 +5,7 @@ import { pollUntil } from "../../scripts/command/poll";
 import type { Connection } from "../../scripts/systems/connection";
 import { createLegacyScriptRunner } from "../../scripts/systems/legacy/connect";
 import { createLegacyHostReader, findFileContent, type LegacyCheckout } from "../../scripts/systems/legacy/host";
-import { findReadinessProblems } from "../../scripts/systems/legacy/readiness";
+import { findReadinessProblems } from "./legacy-readiness";
 import { buildReadFileScript } from "../../scripts/systems/legacy/scripts";
 import { createCheckoutScriptRunner, markReadOnly, type ScriptRunner } from "../../scripts/systems/legacy/shell";
 import {

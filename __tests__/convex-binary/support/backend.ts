@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { type ConvexTransferAccess, ConvexTransferClient } from "../../../migration/systems/convex-transfer";
 import { computeAdminKey } from "../../../scripts/systems/convex/admin-key";
 import { createConvexCli } from "../../../scripts/systems/convex/cli";
-import { inspectLegacyConvexBackend } from "../../../scripts/systems/legacy/convex-backend";
+import { inspectLegacyConvexBackend } from "../../../migration/systems/legacy-convex-backend";
 import { BASE_SHELL_FUNCTIONS } from "../../../scripts/systems/legacy/shell";
 import { run } from "../../../scripts/systems/run";
 import type { CutoverSide } from "../../../scripts/systems/sides";

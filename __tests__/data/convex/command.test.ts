@@ -7,7 +7,7 @@ import { buffer } from "node:stream/consumers";
 import { Command } from "commander";
 import { convexCommands } from "../../../migration/convex/command";
 import { computeAdminKey } from "../../../scripts/systems/convex/admin-key";
-import { parseExportedDocument } from "../../../scripts/systems/convex/values";
+import { parseExportedDocument } from "../../../migration/systems/convex-values";
 import { type ConvexDocument } from "../../../scripts/systems/convex/instance";
 import { openSnapshot } from "../../../migration/snapshot/open";
 import { writeDataset } from "../../../lab/dataset/write";

@@ -3,7 +3,7 @@ import { planSqliteExport, requireSafeSqliteTableScan } from "../../../migration
 import { estimateTradingHalt, refineDataSizeEstimate } from "../../../migration/data-move/estimate";
 import { Duration } from "../../../contracts/units";
 import type { ConvexTransferAccess } from "../../../migration/systems/convex-transfer";
-import type { LegacyConvexBackend } from "../../../scripts/systems/legacy/convex-backend";
+import type { LegacyConvexBackend } from "../../../migration/systems/legacy-convex-backend";
 import { problems } from "../../migration/data-move/support/run-move";
 
 const sqlite = (changes = {}): LegacyConvexBackend => ({

@@ -2,7 +2,11 @@ import { isArrayBuffer } from "node:util/types";
 import fc from "../../support/properties";
 import { toCanonicalText } from "../../../lab/doubles/convex/values/snapshot-notation";
 import { convexToJson, jsonToConvex } from "convex/values";
-import { listDifferingFields, parseExportedDocument, isSameConvexValue } from "../../../scripts/systems/convex/values";
+import {
+  listDifferingFields,
+  parseExportedDocument,
+  isSameConvexValue,
+} from "../../../migration/systems/convex-values";
 
 const { value } = fc.letrec<{ value: unknown }>((tie) => ({
   value: fc.oneof(

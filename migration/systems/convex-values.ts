@@ -4,7 +4,7 @@
  */
 import { isArrayBuffer } from "node:util/types";
 import { jsonToConvex, type Value } from "convex/values";
-import type { ConvexDocument } from "./instance";
+import type { ConvexDocument } from "../../scripts/systems/convex/instance";
 
 /** Matches a JSON string, or a number outside a string. */
 const STRING_OR_NUMBER_PATTERN = /"(?:[^"\\]|\\.)*"|-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?/g;

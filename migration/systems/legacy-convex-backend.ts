@@ -1,7 +1,7 @@
 /** Finds out how the Convex backend on the legacy host stores its data, from its process or container. */
-import { loadShellScript } from "../../../constructs/shell-script";
-import { PROCESS_INSPECTION_SHELL_FUNCTIONS } from "./processes";
-import { IMPORT_LOGIN_SHELL_PATH_SCRIPT, markReadOnly, type ScriptRunner } from "./shell";
+import { loadShellScript } from "../../constructs/shell-script";
+import { PROCESS_INSPECTION_SHELL_FUNCTIONS } from "../../scripts/systems/legacy/processes";
+import { IMPORT_LOGIN_SHELL_PATH_SCRIPT, markReadOnly, type ScriptRunner } from "../../scripts/systems/legacy/shell";
 
 /** Convex's environment variable for the number of rows that an export reads at a time. */
 export const EXPORT_PAGE_SIZE_VARIABLE = "EXPORT_WORKER_PAGE_SIZE";
@@ -35,7 +35,7 @@ export type LegacyConvexBackend = SqliteConvexBackend | { readonly store: "serve
  * @param run runs a script as the login user of the legacy host
  */
 export async function inspectLegacyConvexBackend(run: ScriptRunner, url: string): Promise<LegacyConvexBackend> {
-  const script = loadShellScript("scripts/systems/legacy/convex-backend.sh", {
+  const script = loadShellScript("migration/systems/legacy-convex-backend.sh", {
     PORT: new URL(url).port || "80",
     PAGE_SIZE_VARIABLE: EXPORT_PAGE_SIZE_VARIABLE,
   });

@@ -1,8 +1,8 @@
 /** Read-only checks that the legacy host supports every operation that the migration to Nomad will run on it. */
-import { pathOperand, quoteShellWord, sh, shellCode } from "../../../contracts/shell";
-import { PROCESS_INSPECTION_SHELL_FUNCTIONS } from "./processes";
-import { LOGIN_ENVIRONMENT_SCRIPT, markReadOnly, type ScriptRunner } from "./shell";
-import { DATABASE_WRITER_PROCESSES, type HostStatus } from "./types";
+import { pathOperand, quoteShellWord, sh, shellCode } from "../../contracts/shell";
+import { PROCESS_INSPECTION_SHELL_FUNCTIONS } from "../../scripts/systems/legacy/processes";
+import { LOGIN_ENVIRONMENT_SCRIPT, markReadOnly, type ScriptRunner } from "../../scripts/systems/legacy/shell";
+import { DATABASE_WRITER_PROCESSES, type HostStatus } from "../../scripts/systems/legacy/types";
 
 interface HostRequirements {
   /** Shell commands from `legacy.commands` in the environment file that the migration will run on the legacy host. */
