@@ -200,6 +200,18 @@ describeUnless(POSTGRES_BIN && HAS_RESTIC ? undefined : "Postgres or restic not 
     expect(status()).toMatchObject({ localRecoveryPoint: startedAt });
   });
 
+  test("neither passes nor fails for a backup from before Convex's first start", async () => {
+    const empty = makeBackup(at("empty"), undefined, {
+      beforeBackup: (sql) => sql("DROP TABLE tables, documents_1, documents_2"),
+    });
+    rmSync(join(empty.root, "alloc/data/objects"), { recursive: true });
+    empty.seal();
+    empty.store(at("volume/restic"), KEY, ["run:a"]);
+    await rehearse();
+    expect(readFileSync(at("volume/rehearsed-local"), "utf8")).toMatch(/ a empty\n$/);
+    expect([status(), existsSync(at("volume/verified-local"))]).toEqual([undefined, false]);
+  });
+
   test("is due after a new base backup, a day, a system clock jump or a request, and fails without enough disk space", async () => {
     store();
     const now = Math.floor(Date.now() / 1000);

@@ -283,7 +283,7 @@ test("the output of the remote scripts is parsed into a node's state, the manife
     "{}",
   ]);
   expect([...manifests.values()]).toEqual([manifest(), null, null]);
-  expect(parseHashes(["file\t3\tabc\ta b", "other\tlink", "noise"])).toEqual({
+  expect(parseHashes(["file\t3\tabc\ta b", "other\t./link", "noise"])).toEqual({
     files: [{ path: "a b", size: 3, hash: "abc" }],
     others: ["link"],
   });
