@@ -3,4 +3,3 @@
  * reads the manifest (scripts/systems/terraform/manifest.ts).
  */
 export const STACK_IDS = ["foundation", "data-plane", "app", "cutover"] as const;
-export const isOwnStack = (stack: string): boolean => !["lab", ...STACK_IDS].includes(stack); // TEMPORARY: import it from environments/sandbox

@@ -5,12 +5,12 @@
  */
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { isOwnStack } from "../../contracts/stacks";
 import { Duration } from "../../contracts/units";
 import { UserError } from "../command/errors";
 import { CLAIM_RULES, type ClaimKind } from "./claim-rules";
 import { parseClaims, updateClaims, type ProcedureClaim, type ClaimStore } from "./claim-store";
 import { CLAIM_HEARTBEAT_TIMEOUT, startClaimHeartbeat, type HeldClaim } from "./held-claim";
+import { isOwnStack } from "../../environments/sandbox";
 
 export type { ProcedureClaim as Claim, ClaimKind, HeldClaim };
 
@@ -30,7 +30,7 @@ const POLL_INTERVAL = Duration.seconds(1);
 export interface ProcedureClaimClientOptions extends ClaimStore {
   /** User and host to record in new claims, for example "anna@laptop". */
   readonly by: string;
-  /** The gvfx invocation to use in messages, for example "GVFX_ENV=lab npm run gvfx --". */
+  /** The gvfx invocation to use in messages, for example "GVFX_ENV=staging npm run gvfx --". */
   readonly gvfx: string;
   readonly say?: (line: string) => void;
   readonly clock?: { now(): Date; wait(ms: number): Promise<void> };
