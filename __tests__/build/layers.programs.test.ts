@@ -63,7 +63,7 @@ test("the linter reports each deliberately added import across layers, direct wr
     mkdirSync(dirname(join(copy, "scripts", file)), { recursive: true });
     writeFileSync(join(copy, "scripts", file), text);
   }
-  const { diagnostics } = JSON.parse(run("oxlint", "--format=json").stdout);
+  const { diagnostics } = JSON.parse(run("oxlint", "--format=json", "--ignore-pattern=node_modules").stdout);
   expect(diagnostics.map(({ filename, code }: Record<string, string>) => `${filename} ${code}`).sort()).toEqual(
     planted.map(([file, , rule]) => `${join("scripts", file)} gvfx(${rule})`).sort(),
   );
