@@ -37,7 +37,7 @@ test("the linter reports each deliberately added import across layers, direct wr
     ["data/b.ts", 'export type Check = import("../health/doctor/check").Check;', "layers"],
     ["build/a.ts", 'void import("../registry");', "layers"],
     ["drill/a.ts", 'import "../../migration/add-on/commands";', "layers"],
-    ["program.ts", 'import "../migration/add-on/commands";', "layers"],
+    ["gvfx.ts", 'import "../migration/add-on/commands";', "layers"],
     ["health/c.ts", 'import "../../lab/constructs/names";', "layers"],
     ["health/f.cjs", 'require("../../lab/add-on/access");', "layers"],
     ["add-ons.ts", 'require("../lab/add-on/commands"); require("../lab/commands/up");', "layers"],
