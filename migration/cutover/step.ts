@@ -6,7 +6,19 @@ import type { Duration } from "../../contracts/units";
 import type { CheckOutcome } from "../../scripts/command/outcome";
 import type { PlannedDowntimeAnnouncer } from "../downtime";
 import type { CutoverStepLedgerData } from "./ledger-entry";
-import type { StepRunbookText } from "../../scripts/procedure/step";
+
+/** Operator-facing description of a step, shared by error messages, `gvfx cutover status` and the runbooks. */
+export interface StepRunbookText {
+  readonly title: string;
+  /** The condition that holds once the step has passed. */
+  readonly proves: string;
+  /** The output that an operator sees when the system is healthy. */
+  readonly normal: string;
+  /** Commands for a manual check. */
+  readonly checkCommands: readonly string[];
+  /** Actions to take, in order, if the step fails. */
+  readonly otherwise: readonly string[];
+}
 
 /**
  * A "check" step is read-only, and a resumed run repeats it unless a later "change" step has started. A "change" step

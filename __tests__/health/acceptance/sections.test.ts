@@ -1,6 +1,7 @@
 import { expectTranscript } from "../../command/support/transcript";
 import { acceptanceCommands } from "../../../scripts/health/acceptance/command";
-import { combineCheckResults, runAcceptanceChecks, type CheckResult } from "../../../scripts/health/acceptance/result";
+import { runAcceptanceChecks, type CheckResult } from "../../../scripts/health/acceptance/result";
+import { combineCheckResults } from "../../../migration/cutover/combine-checks";
 import {
   createGoldAndCryptoPageChecks,
   type ExpectedGoldAndCryptoPageState,

@@ -6,11 +6,11 @@ import { describeDuplicateWorkers, selectWorkerPublicAddress } from "../../../sc
 import type { LeaseStatus } from "../../../scripts/worker/assess";
 import { formatAcceptanceResult } from "../../../scripts/health/acceptance/report";
 import {
-  combineCheckResults,
   runAcceptanceChecks,
   type AcceptanceResult,
   type CheckResult,
 } from "../../../scripts/health/acceptance/result";
+import { combineCheckResults } from "../../../migration/cutover/combine-checks";
 import { smokeChecks, type SmokeOptions, CONTINUOUS_MARKET_DATA_FEEDS } from "../../../scripts/health/acceptance/smoke";
 import { AppDouble, RowsDouble, TOKEN } from "./support/app-double";
 import { saidBy } from "./support/outcome-matchers";

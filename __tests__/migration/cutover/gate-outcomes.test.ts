@@ -1,5 +1,5 @@
 /** Tests how a list of checks becomes a gate's outcome. */
-import { combineCheckResults } from "../../../scripts/health/acceptance/result";
+import { combineCheckResults } from "../../../migration/cutover/combine-checks";
 import { failedOutcome, inconclusiveOutcome, passedOutcome, type CheckOutcome } from "../../../scripts/command/outcome";
 
 const result = (title: string, outcome: CheckOutcome) => ({ id: title, title: `server-1: ${title}`, outcome });

@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { Duration } from "../../../contracts/units";
 import { worstVerdict } from "../../../scripts/command/verdict";
 import type { CoverageReport } from "../../../scripts/data/backfill/report";
-import { combineCheckResults } from "../../../scripts/health/acceptance/result";
+import { combineCheckResults } from "../../../migration/cutover/combine-checks";
 import {
   checkPreHandoverMarketDataCoverage,
   checkCandleAndFundingCoverage,

@@ -2,7 +2,8 @@
 import { pollUntil, type PollOptions } from "../../../scripts/command/poll";
 import type { Connection } from "../../../scripts/systems/connection";
 import { resolveGoldAndCryptoCheckOptions, resolveSmokeOptions } from "../../../scripts/health/acceptance/options";
-import { combineCheckResults, runAcceptanceChecks, type CheckResult } from "../../../scripts/health/acceptance/result";
+import { runAcceptanceChecks, type CheckResult } from "../../../scripts/health/acceptance/result";
+import { combineCheckResults } from "../combine-checks";
 import { createGoldAndCryptoPageChecks } from "../../../scripts/health/acceptance/sections";
 import { POLLED_MARKET_DATA_WAIT_TIMEOUT, smokeChecks } from "../../../scripts/health/acceptance/smoke";
 import type { CutoverSettings } from "../settings";

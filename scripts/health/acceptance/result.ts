@@ -1,6 +1,6 @@
 /** The result of an acceptance command: checks with their verdicts, measured figures, and a timeline. */
 import { setMaxListeners } from "node:events";
-import { inconclusiveOutcome, passedOutcome, type CheckOutcome, type CheckVerdict } from "../../command/outcome";
+import { inconclusiveOutcome, type CheckOutcome, type CheckVerdict } from "../../command/outcome";
 import { errorMessage } from "../../command/format";
 import { worstVerdict } from "../../command/verdict";
 
@@ -77,24 +77,6 @@ async function runCheckSafely(run: AcceptanceCheck["run"], signal: AbortSignal):
 
 /** Maximum number of items to list in a message. The rest are shown as a count. */
 const MAX_LISTED_ITEMS = 6;
-
-/**
- * Combines check results into one outcome: the worst verdict, the checks with that verdict, and their fixes.
- * @param again the command that shows every check
- */
-export function combineCheckResults(checks: readonly CheckResult[], again: string): CheckOutcome {
-  if (checks.length === 0) return inconclusiveOutcome("nothing was checked", `see why: ${again}`);
-  const verdict = overallVerdict(checks);
-  if (verdict === "pass") return passedOutcome(`${checks.length} checks passed`);
-  const bad = checks.filter(({ outcome }) => outcome.verdict === verdict);
-  const detail = formatTruncatedList(bad.map(({ title, outcome }) => `${title}: ${outcome.detail}`));
-  const fixes = [...new Set(bad.flatMap(({ outcome }) => (outcome.verdict === "pass" ? [] : [outcome.fix])))];
-  return {
-    verdict,
-    detail: `${bad.length} of ${checks.length} checks ${verdict === "fail" ? "failed" : "were inconclusive"}: ${detail}`,
-    fix: `${formatTruncatedList(fixes)}; all of them: ${again}`,
-  };
-}
 
 /** Joins the first `MAX_LISTED_ITEMS` sentences with semicolons, and appends the number of omitted ones. */
 export function formatTruncatedList(sentences: readonly string[]): string {
