@@ -1,4 +1,4 @@
-/** Tests that every command and option in the help of release 10bdb83 still exists. */
+/** Tests that every command and option in the help of release 1.3.0 still exists. */
 import type { Command } from "commander";
 import { createProgram } from "../../scripts/registry";
 import released from "./released.json";
@@ -22,7 +22,7 @@ walk(
 const withoutPlaceholder = (flags: string): string => flags.replace(/<[\w|]+>/, "<>");
 
 test.each(Object.entries(released))(
-  "gvfx %s still accepts every argument and option that it had in an earlier release",
+  "gvfx %s still accepts every argument and option that it had in 1.3.0",
   (path, before) => {
     // An argument that has become optional is still accepted.
     const accepted = offered.get(path)?.flatMap((name) => [name, name.replace("?", "")]);

@@ -49,7 +49,7 @@ test.each([
 test("if one Consul server is down and another denies access to the halt key, the error reports the denial", async () => {
   platform.down.add("consul-1");
   platform.kv.answer = () => ({ status: 403, body: "Permission denied" });
-  await expect(createStore().read()).rejects.toThrow("also deploy all stacks");
+  await expect(createStore().read()).rejects.toThrow("the token may not");
 });
 
 test("the halt store's error gives the HTTP status if the Consul servers fail, and the timeout if none responds", async () => {

@@ -53,7 +53,7 @@ export function createConsulHaltStore(connection: Pick<Connection, "env" | "cons
     }));
     return runHedgedAttempts(attempts, HEDGE_AFTER.milliseconds).catch(({ errors }: AggregateError) => {
       const denied = errors.find((error) => error instanceof ConsulKeyAccessDenied);
-      if (denied) throw new Error(`${denied.message}. If the platform was upgraded, also deploy all stacks`);
+      if (denied) throw denied;
       throw deadline.aborted ? new Error(`no Consul server responded within ${READ_TIMEOUT}`) : errors[0];
     });
   };

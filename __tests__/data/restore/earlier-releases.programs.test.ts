@@ -12,6 +12,8 @@ import { runRehearsalJob } from "../rehearsal/support/rehearsal-job";
 import { BACKUP_PASSWORD, BackupJobs, CHECKOUT, extractRelease } from "./support/released-jobs";
 import { at, missing, restore, useNodes } from "./support/stream-fixture";
 
+/** The releases whose backups do not record the Postgres image. */
+const WITHOUT_IMAGE = ["10bdb83", "6530c7e", "4f862bd"];
 const MODEL = "a model";
 const SCHEMA = `
 CREATE TABLE tables AS SELECT '_storage' AS name, 1 AS number, 1 AS relation;
@@ -88,7 +90,7 @@ for (const release of RELEASES) {
       await jobs.stop();
 
       const { warnings } = await expectRestored(released.options, released.tables);
-      expect(warnings).toContainEqual(expect.stringContaining("matched by PG_VERSION"));
+      expect(warnings.join("\n").includes("matched by PG_VERSION")).toBe(WITHOUT_IMAGE.includes(release));
       await expectRestored([], tables);
     }, 300_000);
   });

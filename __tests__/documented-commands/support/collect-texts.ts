@@ -45,7 +45,7 @@ function filesOf(path: string): string[] {
     .map((entry) => join(entry.parentPath, entry.name).slice(ROOT.length + 1));
 }
 
-function textsOfPage(file: string, source: string): Text[] {
+export function textsOfPage(file: string, source: string): Text[] {
   let fenced = false;
   return source.split("\n").map((text, index) => {
     if (/^\s*```/.test(text)) fenced = !fenced;

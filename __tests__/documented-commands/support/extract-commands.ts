@@ -33,8 +33,8 @@ const VERB =
 /** Matches the end of a command in a shell: a comment, the next command or the end of a substitution. */
 const SHELL = /\s+#(?=\s)|\s{2,}|\s*(?:&&|\|\||;;?)(?=\s|$)|\)"|\s\|\s/;
 
-export function everyCommand(): WrittenCommand[] {
-  return everyText().flatMap(({ place, text, code }) =>
+export function everyCommand(texts = everyText()): WrittenCommand[] {
+  return texts.flatMap(({ place, text, code }) =>
     text.split("\n").flatMap((line) => {
       const pieces = line.split("`");
       return pieces.flatMap((piece, index) =>

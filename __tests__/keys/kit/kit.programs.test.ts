@@ -1,6 +1,8 @@
 /** A kit of real Nomad and Consul dev agents with foundation's policies, opened by the real age and unzip. */
 import { execFileSync, spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { readEnvironmentFile } from "../../../environments/from-file";
 import { parseEnvironment } from "../../../environments/parse";
 import type { Environment } from "../../../environments/schema";
 import { restoreCutoverStateFromKit } from "../../../scripts/keys/kit/cutover";
@@ -118,6 +120,34 @@ describeUnless(missingProgram("nomad") ?? missingProgram("consul"), "the recover
     await kv.set("gvfx/worker-owner", "legacy");
     expect(await restore()).toMatchObject({ status: 0 });
     expect((await kv.read("gvfx/worker-owner"))?.value).toBe("legacy");
+  });
+
+  // Each release's `kit create` wrote its kit, from real agents. The environment file is that release's production.ts,
+  // which re-exports "#former-production". That of 4f862bd also sets `nomad.authorityFile`.
+  test.each([
+    ["4f862bd", "environments/mine.ca.pem"],
+    ["267237fa", "environments/production.ca.pem"],
+  ])("of release %s restores its files, secrets and cutover records", async (release, caFile) => {
+    await wipe();
+    rmSync(FOUNDATION);
+    const releases = join(__dirname, "releases");
+    const args = ["restore", join(releases, `${release}.kit`), "--identity", join(releases, "identity.txt")];
+    const load = () => parseEnvironment("production", readEnvironmentFile(resolve("environments/production.ts")));
+    expect(await gvfxKit(load, args)).toMatchObject({ status: 0, written: expect.stringContaining("migrated") });
+    expect([load().nomad.caFile, existsSync(caFile)]).toEqual([caFile, true]);
+    expect(readFileSync(FOUNDATION, "utf8")).toBe(stateText(7));
+
+    const restored = { ...load(), nodes: env.nodes, nomad: { ...load().nomad, address: nomad.address } };
+    const variables = variablesOf("management");
+    expect(await gvfxKit(() => restored, [...args, "--secrets"], { variables })).toMatchObject({ status: 0 });
+    const { secrets, lacking } = await readSecrets(restored, as("operator").secrets(""));
+    expect([lacking, Object.values(secrets).flatMap(Object.keys).length]).toEqual([[], 19]);
+    expect(secrets["ops/backup"].BACKUP_KEY).toBe("the next backup key");
+    const values = await kv.readAll("gvfx/worker-owner", "gvfx/traffic", "gvfx/evidence/watch");
+    expect(values.map(({ Value }) => Value)).toEqual(["nobody", "nomad", "pass"]);
+    expect(await new NomadVariablesClient(as("reader").nomad("reader")).read(LEDGER_ENTRY)).toEqual({
+      entry: "finished",
+    });
   });
 
   test("restores the worker-owner and traffic keys under the new prefix after the namespace has changed", async () => {

@@ -3,7 +3,7 @@
  * upgrade, and on a legacy host that keeps an old copy of the program.
  */
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
@@ -36,13 +36,14 @@ const git = (...args: string[]) => execFileSync("git", args, { cwd: ROOT, encodi
 function releasedProgram(release: string): string {
   const bundle = "runtime/worker-lease.mjs";
   if (git("ls-tree", release, bundle) !== "") return git("show", `${release}:${bundle}`);
-  const sources = `${release}:runtime/worker-lease`;
   const folder = mkdtempSync(join(tmpdir(), "gvfx-release-"));
   try {
-    for (const name of git("ls-tree", "--full-tree", "--name-only", sources).trim().split("\n"))
-      if (name.endsWith(".mjs")) writeFileSync(join(folder, name), git("show", `${sources}/${name}`));
+    execFileSync("sh", ["-ec", 'git archive "$0" runtime contracts tsconfig.json | tar -x -C "$1"', release, folder], {
+      cwd: ROOT,
+    });
+    const entries = ["start.ts", "start.mjs"].map((name) => join(folder, "runtime/worker-lease", name));
     return buildSync({
-      entryPoints: [join(folder, "start.mjs")],
+      entryPoints: [entries.find(existsSync)!],
       bundle: true,
       platform: "node",
       format: "esm",
