@@ -57,7 +57,7 @@ const ARGUMENTS: Readonly<Record<string, string>> = {
   "lab break": "kill server-1",
 };
 /** Commands that are not run: they write into the checkout, start local tools or take their address as an argument. */
-const NOT_RUN = ["preview", "render", "docs", "images build", "lab load", "drill report"];
+const NOT_RUN = ["preview", "render", "docs", "images build", "drill report"];
 /**
  * Commands that fail for another reason: doctor lists the values, init reads no environment, and the others need a lab,
  * GitHub, HCP Terraform, a snapshot or a kit.

@@ -7,12 +7,11 @@ import { formatLabUrls, deployLab, formatLabComponentsTable } from "./up";
 import { readAppCheckoutSettings } from "./app-source";
 import { registerBreakCommand, registerHealCommand } from "./break/command";
 import { tearDownLab } from "./down";
-import { registerExecCommand } from "./exec";
-import { registerLoadCommand } from "./load/command";
-import { registerLogsCommand } from "./logs";
-import { registerOpenCommand } from "./open";
+import { registerLogsAndExecCommands } from "./logs-and-exec";
 import { registerOutagesCommand } from "./outages/command";
 import { registerLabStatusCommand } from "./status/command";
+import { createPrintUrlsCommand } from "../../scripts/health/open";
+import type { Environment } from "../../environments/schema";
 import type { StepTiming } from "../../scripts/procedure/runner";
 import { CUTOVER_SIDES, type CutoverSide } from "../../scripts/systems/sides";
 import { declareExitCodes, EXIT_CODE } from "../../scripts/command/exit-codes";
@@ -81,15 +80,24 @@ export function createLabCommand(io: LabCommandDependencies = {}): Command {
   const registers = [
     registerLabStatusCommand,
     registerOpenCommand,
-    registerLogsCommand,
-    registerExecCommand,
+    registerLogsAndExecCommands,
     registerBreakCommand,
     registerHealCommand,
     registerOutagesCommand,
-    registerLoadCommand,
   ];
   for (const register of registers) register(command, environment, { ...io, variables });
   return command;
+}
+
+/** Adds the platform's `open`, restricted to a lab. */
+function registerOpenCommand(lab: Command, environment: () => Environment, io: CommandIo): void {
+  const labEnvironment = (): Environment => {
+    const env = environment();
+    requireLab(env);
+    return env;
+  };
+  const open = createPrintUrlsCommand(labEnvironment, io).copyInheritedSettings(lab);
+  lab.addCommand(open.description("print the URLs of the UIs and APIs, and how to log in"));
 }
 
 /** Formats each step's duration as a Markdown table, for docs/guides/lab.md. */

@@ -8,14 +8,6 @@ export function parsePositiveNumber(text: string): number {
   return value;
 }
 
-/** Parses a ratio from 0 to 1, written as "30%" or "0.3". */
-export function parseRatio(text: string): number {
-  const value = text.endsWith("%") ? Number(text.slice(0, -1)) / 100 : Number(text);
-  if (text.trim() === "" || !(value >= 0 && value <= 1))
-    throw new InvalidArgumentError("must be a percentage from 0% to 100%, for example 30%.");
-  return value;
-}
-
 /**
  * Returns a parser for a comma-separated subset of `names`. Its result is in the order of `names`.
  * @param what singular noun for one name, used in the error message

@@ -4,6 +4,7 @@ import { JOBS } from "../../contracts/services";
 import { kvPaths } from "../../contracts/kv";
 import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
+import { ConsulClient } from "../../scripts/systems/consul/client";
 import { ConsulCluster } from "../../scripts/systems/consul/cluster";
 import { request } from "../../scripts/systems/http";
 import { connect } from "../../scripts/systems/connect";
@@ -11,9 +12,9 @@ import { readLabEndpointsAndCredentials } from "../systems/credentials";
 import { createLabFaultInjector } from "../commands/break/command";
 import type { FaultInjector } from "../commands/break/fault-injector";
 import { DockerClient } from "../../scripts/systems/docker";
-import { listLabMachines, findPublishedPortAddress, type LabMachineDefinition } from "../systems/machines";
+import { listLabMachines, publishedPortUrl, type LabMachineDefinition } from "../systems/machines";
 import { readSecretValue } from "../../scripts/systems/secrets";
-import { createLabClients } from "../systems/clients";
+import { connectToLabNomad } from "../systems/clients";
 import { collectLabStatus } from "../commands/status/collect";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
 import { measureWorkerUptime } from "./analysis";
@@ -75,12 +76,10 @@ export async function openDrillLab(
   const access = readLabEndpointsAndCredentials(env);
   const machines = listLabMachines(env, lab);
   const nodes = machines.filter(({ role }) => role === "node");
-  const clients = createLabClients(env, lab, access);
-  if (!access.nomad || !clients.nomad)
-    throw new Error("the jobs are not deployed, so there is no worker to drill; bring the lab up with: npm run lab");
+  const nomad = connectToLabNomad(env, access);
   const breaker = createLabFaultInjector(env, lab, engine);
   const operator = new NomadOperatorClient(connect(env).nomad("management"));
-  const jobs = new DrillWorkerJobController(env, nodes, engine, clients.nomad, operator);
+  const jobs = new DrillWorkerJobController(env, nodes, engine, nomad, operator);
   const [token, engineVersion] = await Promise.all([
     readSecretValue(connect(env), "API_TOKEN"),
     engine.text(["version", "--format", "{{.Server.Version}}"]),
@@ -104,12 +103,14 @@ export async function openDrillLab(
     return node;
   };
   const consulLeader = async (): Promise<LabMachineDefinition> => {
-    for (const { client } of clients.consul.values()) {
-      const { leader } = await client.leader();
-      const machine = machines.find(({ address }) => leader.startsWith(`${address}:`));
-      if (machine) return machine;
-    }
-    throw new Error("Consul has no leader");
+    const { leader } = await new ConsulClient(
+      access.consul.address,
+      { ca: access.consul.caPem },
+      access.consul.token,
+    ).leader();
+    const machine = machines.find(({ address }) => leader.startsWith(`${address}:`));
+    if (!machine) throw new Error("Consul has no leader");
+    return machine;
   };
   const nomadLeader = async (): Promise<string> => {
     const leader = (await operator.servers()).find((server) => server.leader);
@@ -213,15 +214,6 @@ export async function openDrillLab(
     return { twoMs: overlapMs, noneMs: longestGapMs };
   };
   return { scene, workers, close, engineVersion: engineVersion.trim(), realConvex };
-}
-
-export function publishedPortUrl(machine: LabMachineDefinition, port: number): string {
-  const address = findPublishedPortAddress(machine, port);
-  if (!address)
-    throw new Error(
-      `port ${port} of ${machine.name} is not published, so the drill cannot query it; add it to lab.published of the environment`,
-    );
-  return `http://${address}`;
 }
 
 /**

@@ -74,3 +74,13 @@ export function findPublishedPortAddress(machine: LabMachineDefinition, port: nu
   const entry = machine.published.find((published) => published.port === port);
   return entry && `127.0.0.1:${entry.on}`;
 }
+
+/** Returns the HTTP URL of a machine's port. @throws Error if the port is not published */
+export function publishedPortUrl(machine: LabMachineDefinition, port: number): string {
+  const address = findPublishedPortAddress(machine, port);
+  if (!address)
+    throw new Error(
+      `port ${port} of ${machine.name} is not published, so no request can reach it; add it to lab.published of the environment`,
+    );
+  return `http://${address}`;
+}

@@ -1,4 +1,4 @@
-import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Command } from "commander";
@@ -8,16 +8,13 @@ import { expectTranscript } from "../../command/support/transcript";
 import { loadEnvironment } from "../../../environments/load";
 import type { LabEndpointsAndCredentials } from "../../../lab/systems/credentials";
 import { DockerClient, DockerError } from "../../../scripts/systems/docker";
-import { buildDockerExecArguments, registerExecCommand } from "../../../lab/commands/exec";
-import { registerLogsCommand, printLabLogs } from "../../../lab/commands/logs";
-import { registerOpenCommand } from "../../../lab/commands/open";
-import { listLabMachines } from "../../../lab/systems/machines";
-import { formatPublishedEndpoints, formatLabShellExports } from "../../../lab/systems/endpoints";
+import { registerLogsAndExecCommands, type LabLogsAndExecDependencies } from "../../../lab/commands/logs-and-exec";
+import { connectToLabNomad } from "../../../lab/systems/clients";
+import { formatLabEndpoints, formatPublishedEndpoints, formatLabShellExports } from "../../../lab/systems/endpoints";
 import type { NomadAllocation, NomadClient } from "../../../scripts/systems/nomad/client";
 
 const env = loadEnvironment("lab");
 const lab = env.lab!;
-const machines = listLabMachines(env, lab);
 let folder: string;
 beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "gvfx-look-"))));
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
@@ -43,23 +40,25 @@ const allocation = (id: string, node: string, more: Partial<NomadAllocation> = {
   ...more,
 });
 
-/** Runs a lab command and compares its output with the transcript. */
-async function transcript(
-  [name, ...args]: readonly [string, ...string[]],
-  register: (lab: Command, environment: () => typeof env, said: { write: (text: string) => void }) => void,
-  scene?: string,
-): Promise<void> {
+/** Runs `lab logs` or `lab exec`. */
+async function run(args: readonly string[], io: LabLogsAndExecDependencies) {
   const [written, errorOutput]: [string[], string[]] = [[], []];
   const command = declareExitCodes(new Command("lab"), { onError: 1 });
-  register(command, () => env, { write: (text) => void written.push(text) });
+  registerLogsAndExecCommands(command, () => env, { ...io, write: (text) => void written.push(text) });
   try {
-    await parsed(command, [name, ...args], (text) => void errorOutput.push(text));
-    const said = { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status: process.exitCode };
-    expectTranscript(`lab ${name}`, args, said, [], scene);
+    await parsed(command, [...args], (text) => void errorOutput.push(text));
+    return { written: written.join("\n"), errorOutput: errorOutput.join("\n"), status: process.exitCode };
   } finally {
     process.exitCode = undefined;
   }
 }
+
+async function transcript([name, ...args]: readonly string[], io: LabLogsAndExecDependencies, scene?: string) {
+  expectTranscript(`lab ${name}`, args, await run([name, ...args], io), [], scene);
+}
+
+/** Returns a double of Nomad. */
+const nomadOf = (client: Partial<NomadClient>) => () => client as NomadClient;
 
 describe("the lab's Docker client", () => {
   const reason = (engine: DockerClient) =>
@@ -124,20 +123,16 @@ describe("the lab's Docker client", () => {
 });
 
 describe("lab logs", () => {
-  const write = async (name: string, options: object, engine: DockerClient, nomad?: Partial<NomadClient>) => {
-    const lines: string[] = [];
-    const sources = { engine, nomad: () => nomad as NomadClient | undefined };
-    await printLabLogs(env, name, { follow: false, tail: 7, ...options }, (line) => void lines.push(line), sources);
-    return lines;
-  };
+  const write = async (line: string, client: Partial<NomadClient> = {}) =>
+    (await run(`logs --tail 7 ${line}`.split(" "), { engine: echo(), nomad: nomadOf(client) })).written.split("\n");
   const echo = () => engineOf('echo "$@"');
 
   test("reads the systemd journal for a Nomad node, and docker logs for any other machine", async () => {
-    expect(await write("consul-2", {}, echo())).toEqual(["logs --tail 7 gvfx-lab-consul-2"]);
-    expect(await write("server-1", { unit: "nomad" }, echo())).toEqual([
+    expect(await write("consul-2")).toEqual(["logs --tail 7 gvfx-lab-consul-2"]);
+    expect(await write("server-1 --unit nomad")).toEqual([
       "exec gvfx-lab-server-1 journalctl --no-pager -n 7 -u nomad",
     ]);
-    expect(await write("server-1", { unit: "nomad", follow: true }, echo())).toEqual([
+    expect(await write("server-1 --unit nomad --follow")).toEqual([
       "exec gvfx-lab-server-1 journalctl --no-pager -n 7 -u nomad -f",
     ]);
   });
@@ -146,7 +141,7 @@ describe("lab logs", () => {
     const client = {
       allocations: async () => [allocation("aaaaaaaa", "server-1"), allocation("bbbbbbbb", "server-2")],
     };
-    expect((await write("api", {}, echo(), client)).sort()).toEqual([
+    expect((await write("api", client)).sort()).toEqual([
       "server-1/api | exec gvfx-lab-server-1 docker logs --tail 7 api-aaaaaaaa",
       "server-2/api | exec gvfx-lab-server-2 docker logs --tail 7 api-bbbbbbbb",
     ]);
@@ -175,43 +170,37 @@ describe("lab logs", () => {
         stream === "stderr" ? "first\nTypeError: x\n" : undefined
       ),
     };
-    const sources = { engine: echo(), nomad: () => client as Partial<NomadClient> as NomadClient };
-    await transcript(["logs", "gvfx-api", "--tail", "1"], (command, environment, said) =>
-      registerLogsCommand(command, environment, { ...said, sources }),
-    );
+    await transcript(["logs", "gvfx-api", "--tail", "1"], { engine: echo(), nomad: nomadOf(client) });
     expect(requested).toEqual(["dddddddd-new stdout", "dddddddd-new stderr"]);
   });
 
-  const none = { allocations: async () => [] } as Partial<NomadClient> as NomadClient;
-  test.each<[string, string[], NomadClient | undefined]>([
-    ["no such name", ["nobody"], undefined],
-    ["Nomad is not deployed", ["gvfx-api"], undefined],
+  const none = nomadOf({ allocations: async () => [] });
+  const undeployed = () => connectToLabNomad(env, {} as LabEndpointsAndCredentials);
+  test.each([
+    ["no such name", ["nobody"], undeployed],
+    ["Nomad is not deployed", ["gvfx-api"], undeployed],
     ["a job without an allocation", ["gvfx-api"], none],
-    ["a log that cannot be read", ["server-2"], undefined],
-    ["a machine without units", ["consul-1", "--unit", "nomad"], undefined],
+    ["a log that cannot be read", ["server-2"], undeployed],
+    ["a machine without units", ["consul-1", "--unit", "nomad"], undeployed],
   ])("explains why it cannot show logs (case: %s)", (scene, args, nomad) =>
-    transcript(
-      ["logs", ...args],
-      (command, environment, said) =>
-        registerLogsCommand(command, environment, {
-          ...said,
-          sources: { engine: engineOf("exit 1"), nomad: () => nomad },
-        }),
-      scene,
-    ),
+    transcript(["logs", ...args], { engine: engineOf("exit 1"), nomad }, scene),
   );
 });
 
 describe("lab exec", () => {
   const allocations = [allocation("aaaaaaaa", "server-1"), allocation("bbbbbbbb", "server-2")];
-  const args = (name: string, choice: object = {}) =>
-    buildDockerExecArguments(name, ["ls", "-l"], { terminal: false, ...choice }, machines, allocations).join(" ");
+  const nomad = nomadOf({ allocations: async () => allocations });
+  const args = async (line: string, terminal = false) => {
+    const engine = engineOf(`printf %s "$*" >${folder}/args`);
+    await run(`exec ${line} -- ls -l`.split(" "), { engine, nomad, terminal });
+    return readFileSync(join(folder, "args"), "utf8");
+  };
 
-  test("runs docker exec on a machine, and a nested docker exec through the node for a job's container", () => {
-    expect(args("device")).toBe("exec -i gvfx-lab-device ls -l");
-    expect(args("device", { terminal: true })).toBe("exec -it gvfx-lab-device ls -l");
-    expect(args("gvfx-api")).toBe("exec -i gvfx-lab-server-1 docker exec -i api-aaaaaaaa ls -l");
-    expect(args("api", { node: "server-2", terminal: true })).toBe(
+  test("runs docker exec on a machine, and a nested docker exec through the node for a job's container", async () => {
+    expect(await args("device")).toBe("exec -i gvfx-lab-device ls -l");
+    expect(await args("device", true)).toBe("exec -it gvfx-lab-device ls -l");
+    expect(await args("gvfx-api")).toBe("exec -i gvfx-lab-server-1 docker exec -i api-aaaaaaaa ls -l");
+    expect(await args("api --node server-2", true)).toBe(
       "exec -it gvfx-lab-server-2 docker exec -it api-bbbbbbbb ls -l",
     );
   });
@@ -221,16 +210,11 @@ describe("lab exec", () => {
     ["a job that does not run", "gvfx-worker"],
     ["no such name", "nobody"],
   ])("lists the valid targets when the requested machine, job or task is not found (case: %s)", (scene, ...named) =>
-    transcript(
-      ["exec", ...named, "--", "ls"],
-      (command, environment, said) =>
-        registerExecCommand(command, environment, { ...said, allocations: async () => allocations }),
-      scene,
-    ),
+    transcript(["exec", ...named, "--", "ls"], { engine: engineOf("exit 1"), nomad }, scene),
   );
 
   test("returns the exit status of the command that it ran", async () => {
-    expect(await engineOf("exit 7").runInteractive(["exec"])).toBe(7);
+    expect((await run(["exec", "device", "false"], { engine: engineOf("exit 7") })).status).toBe(7);
   });
 });
 
@@ -244,17 +228,14 @@ describe("lab open", () => {
   } satisfies LabEndpointsAndCredentials;
   const ca = { lab: "/lab.pem", nomad: "/nomad.pem" };
 
-  const opens = (of: LabEndpointsAndCredentials, args: readonly string[], scene?: string): Promise<void> => {
+  const opens = (of: LabEndpointsAndCredentials, args: readonly string[], scene?: string): void => {
     const sources = { access: () => of, writeCaFile: (name: string) => `/${name}.pem`, writeSsh: () => ["-i", "id"] };
-    return transcript(
-      ["open", ...args],
-      (command, environment, said) => registerOpenCommand(command, environment, { ...said, sources }),
-      scene,
-    );
+    const written = formatLabEndpoints(env, lab, { tokens: args.includes("--tokens"), env: false }, sources);
+    expectTranscript("lab open", args, { written, status: 0 }, [], scene);
   };
 
-  test("prints the lab's URLs, and includes the Nomad, Consul and OpenBao tokens only with --tokens", async () => {
-    await opens(access, []);
+  test("prints the lab's URLs, and includes the Nomad, Consul and OpenBao tokens only with --tokens", () => {
+    opens(access, []);
     const hidden = formatPublishedEndpoints(env, lab, access, ca, { tokens: false, ssh: ["-i", "id"] });
     expect(hidden).not.toMatch(/-secret/);
     expect(hidden).toMatch(/API +http:\/\/127\.0\.0\.1:18787 {2}http:\/\/127\.0\.0\.1:28787/);
@@ -264,8 +245,8 @@ describe("lab open", () => {
     );
   });
 
-  test("omits Nomad's token and NOMAD_* variables until the foundation stack is deployed", async () => {
-    await opens({ ...access, nomad: undefined }, ["--tokens"], "before foundation is deployed");
+  test("omits Nomad's token and NOMAD_* variables until the foundation stack is deployed", () => {
+    opens({ ...access, nomad: undefined }, ["--tokens"], "before foundation is deployed");
     expect(
       formatLabShellExports(env, { ...access, nomad: undefined }, { ...ca, nomad: undefined }, () => "key"),
     ).not.toContain("NOMAD");

@@ -1,14 +1,8 @@
 import http from "node:http";
-import { Command, InvalidArgumentError } from "commander";
 import type { AddressInfo } from "node:net";
 import { nonEmpty } from "../../support/non-empty";
 import fc from "../../support/properties";
-import { parsed } from "../../command/support/parsed";
-import { expectTranscript } from "../../command/support/transcript";
-import { loadEnvironment } from "../../../environments/load";
-import { registerLoadCommand } from "../../../lab/commands/load/command";
 import { Duration } from "../../../contracts/units";
-import { parseRatio } from "../../../lab/commands/options";
 import { shouldSendWriteRequest, startLoadTest } from "../../../lab/commands/load/generator";
 import {
   LATE_SEND_THRESHOLD_MS,
@@ -17,7 +11,6 @@ import {
   type RequestOutcome,
 } from "../../../lab/commands/load/tally";
 import { percentile } from "../../../scripts/command/collections";
-import { declareExitCodes } from "../../../scripts/command/exit-codes";
 
 const outcome = (n: number, more: Partial<RequestOutcome> = {}): RequestOutcome => ({
   id: `r-${n}`,
@@ -95,12 +88,10 @@ describe("load test statistics", () => {
     expect(formatLoadTestResult(tally.result(1))).toMatch(/^ {2}latency\D*$/m);
   });
 
-  test("the share of write requests is parsed from 30% or 0.3, and the writes are spread evenly across all requests", () => {
+  test("the writes are spread evenly across all requests", () => {
     const writes = Array.from({ length: 1_000 }, (_, n) => shouldSendWriteRequest(n, 0.3));
     expect(writes.filter(Boolean)).toHaveLength(300);
     for (let n = 0; n + 10 <= 1_000; n += 10) expect(writes.slice(n, n + 10).filter(Boolean)).toHaveLength(3);
-    expect([parseRatio("30%"), parseRatio("0.3"), parseRatio("0")]).toEqual([0.3, 0.3, 0]);
-    for (const wrong of ["", "-1", "130%", "much"]) expect(() => parseRatio(wrong)).toThrow(InvalidArgumentError);
   });
 });
 
@@ -162,23 +153,6 @@ describe("a load test against a local HTTP server", () => {
         .every(({ id, body }) => (JSON.parse(body) as { id: string }).id === id),
     ).toBe(true);
     expect(connections).toBeLessThan(result.sent);
-  });
-
-  test("lab load prints a summary of the requests that matches its golden transcript", async () => {
-    answer = (_request, response) => response.end("{}");
-    const written: string[] = [];
-    const command = declareExitCodes(new Command("lab"), { onError: 1 });
-    registerLoadCommand(command, () => loadEnvironment("lab"), { write: (text) => void written.push(text) });
-    const args = ["--url", url, "--rate", "50", "--seconds", "0.2", "--post", "30%"];
-    await parsed(command, ["load", ...args], (text) => void written.push(text));
-    const status = process.exitCode;
-    process.exitCode = undefined;
-    expectTranscript("lab load", args, { written: written.join("\n"), status }, [
-      [/\d+(\.\d)? ms/g, "‹n› ms"],
-      [/(?<=requests in )[\d.]+/g, "‹n›"],
-      [/\d+(?= sent late)/g, "‹n›"],
-      [/(?<=x-request-id |to )\S+(?=-\d+)/g, "‹id›"],
-    ]);
   });
 
   test("keeps sending while no response arrives", async () => {

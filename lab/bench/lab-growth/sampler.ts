@@ -8,10 +8,8 @@ import type { Environment } from "../../../environments/schema";
 import { runningTasks, type RunningTask } from "../../../scripts/health/logs-and-exec/tasks";
 import type { ConvexInstance } from "../../../scripts/systems/convex/instance";
 import { DockerClient } from "../../../scripts/systems/docker";
-import { createLabClients } from "../../systems/clients";
-import { readLabEndpointsAndCredentials } from "../../systems/credentials";
+import { connectToLabNomad } from "../../systems/clients";
 import type { DiskAndMemoryUsageSample } from "./samples";
-import { requireLab } from "../../environments/require-lab";
 
 /** The job of each measured task. */
 const JOB_BY_TASK = { convex: JOBS.convex, postgres: JOBS.postgres, api: JOBS.api, worker: JOBS.worker } as const;
@@ -82,8 +80,7 @@ export async function sampleDiskAndMemoryUsage(
 }
 
 async function listMeasuredTasks(env: Environment): Promise<RunningTask[]> {
-  const { nomad } = createLabClients(env, requireLab(env), readLabEndpointsAndCredentials(env));
-  const allocations = (await nomad?.allocations()) ?? [];
+  const allocations = await connectToLabNomad(env).allocations();
   return Object.entries(JOB_BY_TASK).flatMap(([name, job]) => {
     const found = runningTasks(allocations, env.nodes, job).filter(({ task }) => task === name);
     if (found.length === 0) throw new Error(`${job} is not running.\nFix: npm run gvfx -- lab status`);

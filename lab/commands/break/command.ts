@@ -4,17 +4,10 @@ import { Argument, Option, type Command } from "commander";
 import { containerAddress } from "../../constructs/names";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
-import { readLabEndpointsAndCredentials } from "../../systems/credentials";
 import { DockerClient } from "../../../scripts/systems/docker";
 import { listLabMachines } from "../../systems/machines";
-import { createLabClients } from "../../systems/clients";
-import {
-  FAULT_ACTIONS,
-  FaultInjector,
-  DEFAULT_PACKET_DELAY,
-  type FaultAction,
-  type NomadJobOperations,
-} from "./fault-injector";
+import { connectToLabNomad } from "../../systems/clients";
+import { FAULT_ACTIONS, FaultInjector, DEFAULT_PACKET_DELAY, type FaultAction } from "./fault-injector";
 import { describeFaultRecord } from "./active-faults";
 import { CONSUL_SERVERS_TARGET, NOMAD_SERVERS_TARGET } from "./targets";
 import { createCommandActionFactory } from "../../../scripts/systems/command-context";
@@ -38,27 +31,15 @@ export function createLabFaultInjector(env: Environment, lab: Lab, engine = new 
     machines: listLabMachines(env, lab),
     network: lab.network.name,
     toolImage: lab.images.node,
-    jobs: createJobControl(env, lab),
+    // Connect on first use, so that machine faults can be injected while Nomad is down.
+    jobs: {
+      allocations: async () => connectToLabNomad(env).allocations(),
+      restartAllocation: async (id) => connectToLabNomad(env).restartAllocation(id),
+    },
     ...(lab.tailnet
       ? { operator: { tailnet: lab.tailnet.operator, container: containerAddress(lab, lab.tailnet.operator) } }
       : {}),
   });
-}
-
-/**
- * Returns the Nomad operations for injecting faults into jobs. They connect on first use, so that machine faults can be
- * injected while Nomad is down.
- */
-function createJobControl(env: Environment, lab: Lab): NomadJobOperations {
-  const nomad = () => {
-    const client = createLabClients(env, lab, readLabEndpointsAndCredentials(env)).nomad;
-    if (!client) throw new Error("Nomad is not deployed, so no job can be found; bring the lab up with: npm run lab");
-    return client;
-  };
-  return {
-    allocations: async () => nomad().allocations(),
-    restartAllocation: async (id) => nomad().restartAllocation(id),
-  };
 }
 
 export function registerBreakCommand(

@@ -10,7 +10,6 @@ import {
   SYSTEMD_UNITS_TO_STOP_BY_FAULT,
   TAILNET_FAULT_MESSAGES,
   isCrashFault,
-  IPTABLES_CHAIN_BY_FAULT,
   HEAL_MESSAGE_BY_FAULT,
 } from "./fault-tables";
 import {
@@ -35,6 +34,7 @@ import {
   buildDropLargePacketsScript,
   buildRemoveChainScript,
   buildRemoveDelayScript,
+  IPTABLES_CHAIN_BY_FAULT,
 } from "./network";
 import type { JobSections } from "../../../scripts/systems/nomad/job-names";
 import { CONSUL_SERVERS_TARGET, NOMAD_SERVERS_TARGET, resolveFaultTargets, type FaultTarget } from "./targets";
@@ -269,6 +269,11 @@ export class FaultInjector {
         void (await engine.text([verb, container, ...args]));
     const lasting = (fault: PersistentFault, title: string, act: () => Promise<void>): Injection =>
       this.lastingInjection(fault, name, container, options, `${name}: ${title}`, act);
+    const inNetwork = (
+      fault: PersistentFault,
+      title: string,
+      script: (network: ContainerNetwork) => string,
+    ): Injection => lasting(fault, title, () => this.namespaces.run(container, script));
     switch (action) {
       case "restart":
         return { title: `${name}: restarted`, act: docker("restart") };
@@ -279,24 +284,13 @@ export class FaultInjector {
       case "pause":
         return lasting(action, "paused", () => this.freeze(container));
       case "partition":
-        return lasting(action, "cut off from the network", () =>
-          this.namespaces.run(container, (network) =>
-            buildPartitionScript(
-              this.props.operator ? { ...network, gateway: this.props.operator.container } : network,
-            ),
-          ),
+        return inNetwork(action, "cut off from the network", (network) =>
+          buildPartitionScript({ ...network, gateway: this.props.operator?.container ?? network.gateway }),
         );
       case "cut-consul":
-        return lasting(action, "cut off from Consul", () =>
-          this.namespaces.run(container, (network) =>
-            buildBlockClusterPortsScript(this.tailnet(machine, network), "consul"),
-          ),
-        );
       case "cut-nomad":
-        return lasting(action, "cut off from Nomad", () =>
-          this.namespaces.run(container, (network) =>
-            buildBlockClusterPortsScript(this.tailnet(machine, network), "nomad"),
-          ),
+        return inNetwork(action, `cut off from ${action === "cut-consul" ? "Consul" : "Nomad"}`, (network) =>
+          buildBlockClusterPortsScript(this.tailnet(machine, network), action),
         );
       case "crash-consul":
       case "crash-engine":
@@ -311,7 +305,7 @@ export class FaultInjector {
       case "small-packets": {
         this.requireControlContainer(action);
         const script = action === "relay-only" ? buildForceRelayScript : buildDropLargePacketsScript;
-        return lasting(action, TAILNET_FAULT_MESSAGES[action], () => this.namespaces.run(container, script));
+        return inNetwork(action, TAILNET_FAULT_MESSAGES[action], script);
       }
       case "expire-key":
       case "untag":
@@ -319,9 +313,7 @@ export class FaultInjector {
         return lasting(action, TAILNET_FAULT_MESSAGES[action], () => this.runMembershipScript(action, name, "break"));
       case "slow": {
         const delay = options.delay ?? DEFAULT_PACKET_DELAY;
-        return lasting(action, `slowed by ${delay}`, () =>
-          this.namespaces.run(container, (network) => buildAddDelayScript(network, delay)),
-        );
+        return inNetwork(action, `slowed by ${delay}`, (network) => buildAddDelayScript(network, delay));
       }
     }
   }

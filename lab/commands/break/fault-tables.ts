@@ -1,13 +1,6 @@
-/** Maps each fault to its systemd units, iptables chain and messages. */
+/** Maps each fault to its systemd units and messages. */
 import { type PersistentFault } from "./active-faults";
-import {
-  CLUSTER_BLOCK_IPTABLES_CHAINS,
-  MTU_BLACK_HOLE_MAX_PACKET_BYTES,
-  PARTITION_IPTABLES_CHAIN,
-  QUORUM_LOSS_IPTABLES_CHAIN,
-  FORCE_RELAY_IPTABLES_CHAIN,
-  MTU_BLACK_HOLE_IPTABLES_CHAIN,
-} from "./network";
+import { MTU_BLACK_HOLE_MAX_PACKET_BYTES } from "./network";
 
 /**
  * The systemd units to stop for each fault that crashes a service: first the unit to kill, then any that would restart
@@ -26,14 +19,6 @@ export const TAILNET_FAULT_MESSAGES = {
 } as const;
 export const isCrashFault = (fault: string): fault is keyof typeof SYSTEMD_UNITS_TO_STOP_BY_FAULT =>
   Object.hasOwn(SYSTEMD_UNITS_TO_STOP_BY_FAULT, fault);
-export const IPTABLES_CHAIN_BY_FAULT = {
-  partition: PARTITION_IPTABLES_CHAIN,
-  quorum: QUORUM_LOSS_IPTABLES_CHAIN,
-  "cut-consul": CLUSTER_BLOCK_IPTABLES_CHAINS.consul,
-  "cut-nomad": CLUSTER_BLOCK_IPTABLES_CHAINS.nomad,
-  "relay-only": FORCE_RELAY_IPTABLES_CHAIN,
-  "small-packets": MTU_BLACK_HOLE_IPTABLES_CHAIN,
-} as const;
 export const HEAL_MESSAGE_BY_FAULT: Readonly<Record<PersistentFault, string>> = {
   stop: "started",
   kill: "started",

@@ -6,24 +6,22 @@ import type { Duration } from "../../../contracts/units";
 import { CLUSTER_PORTS } from "../../../contracts/services";
 import type { ContainerNetwork } from "../../../scripts/systems/docker";
 
-/** iptables chain that isolates a machine from the lab's network. */
-export const PARTITION_IPTABLES_CHAIN = "GVFX-PARTITION";
-/** iptables chain that isolates a Nomad server from the other servers. */
-export const QUORUM_LOSS_IPTABLES_CHAIN = "GVFX-QUORUM";
-
-/** iptables chains that block only a machine's Consul traffic, or only its Nomad traffic. */
-export const CLUSTER_BLOCK_IPTABLES_CHAINS = { consul: "GVFX-CUT-CONSUL", nomad: "GVFX-CUT-NOMAD" } as const;
-type BlockableClusterService = keyof typeof CLUSTER_BLOCK_IPTABLES_CHAINS;
+/** The iptables chain of each fault that filters packets. */
+export const IPTABLES_CHAIN_BY_FAULT = {
+  partition: "GVFX-PARTITION",
+  quorum: "GVFX-QUORUM",
+  "cut-consul": "GVFX-CUT-CONSUL",
+  "cut-nomad": "GVFX-CUT-NOMAD",
+  "relay-only": "GVFX-RELAY",
+  "small-packets": "GVFX-SMALL",
+} as const;
+type PacketFilterFault = keyof typeof IPTABLES_CHAIN_BY_FAULT;
 /** Port ranges to block: Consul's RPC, gossip, HTTP and gRPC; Nomad's HTTP, RPC and gossip. */
-const BLOCKED_PORT_RANGES: Readonly<Record<BlockableClusterService, readonly string[]>> = {
-  consul: ["8300:8302", "8500:8503"],
-  nomad: [`${CLUSTER_PORTS.nomadHttp}:${CLUSTER_PORTS.nomadSerf}`],
+const BLOCKED_PORT_RANGES = {
+  "cut-consul": ["8300:8302", "8500:8503"],
+  "cut-nomad": [`${CLUSTER_PORTS.nomadHttp}:${CLUSTER_PORTS.nomadSerf}`],
 };
 
-/** iptables chain that forces traffic between peers through the tailnet's relay, as a strict firewall would. */
-export const FORCE_RELAY_IPTABLES_CHAIN = "GVFX-RELAY";
-/** iptables chain that silently drops large packets, simulating a path MTU black hole. */
-export const MTU_BLACK_HOLE_IPTABLES_CHAIN = "GVFX-SMALL";
 /**
  * Packet size in bytes above which the MTU black hole fault drops packets. Full-size WireGuard packets (1,340 bytes)
  * are dropped, while handshakes still pass.
@@ -39,9 +37,10 @@ export const NETEM_MISSING_EXIT_CODE = 69;
  * Returns a script that drops a machine's traffic to and from the lab's network. Local traffic still passes, as does
  * traffic with the Docker network's gateway, through which the operator reaches published ports.
  */
-export function buildPartitionScript({ address, prefixLength, gateway }: ContainerNetwork): string {
+export function buildPartitionScript(network: ContainerNetwork): string {
+  const { address, prefixLength, gateway } = network;
   const subnet = `${address}/${prefixLength}`;
-  return installChainScript(PARTITION_IPTABLES_CHAIN, subnet, [
+  return installChainScript("partition", network, [
     `-s ${gateway} -j RETURN`,
     `-d ${gateway} -j RETURN`,
     `-i "$device" -s ${subnet} -j DROP`,
@@ -53,14 +52,11 @@ export function buildPartitionScript({ address, prefixLength, gateway }: Contain
  * Returns a script that drops RPC and gossip between Nomad servers. Other traffic, including that of the Nomad clients
  * on the same machines, is unaffected.
  */
-export function buildBlockNomadPeersScript(
-  { address, prefixLength }: ContainerNetwork,
-  peers: readonly string[],
-): string {
+export function buildBlockNomadPeersScript(network: ContainerNetwork, peers: readonly string[]): string {
   const ports = `${CLUSTER_PORTS.nomadRpc}:${CLUSTER_PORTS.nomadSerf}`;
   return installChainScript(
-    QUORUM_LOSS_IPTABLES_CHAIN,
-    `${address}/${prefixLength}`,
+    "quorum",
+    network,
     peers.flatMap((peer) =>
       ["tcp", "udp"].flatMap((protocol) =>
         ["sport", "dport"].flatMap((end) => [
@@ -77,13 +73,14 @@ export function buildBlockNomadPeersScript(
  * agent, and the operator still reaches published ports.
  */
 export function buildBlockClusterPortsScript(
-  { address, prefixLength, gateway }: ContainerNetwork,
-  cluster: BlockableClusterService,
+  network: ContainerNetwork,
+  fault: keyof typeof BLOCKED_PORT_RANGES,
 ): string {
-  return installChainScript(CLUSTER_BLOCK_IPTABLES_CHAINS[cluster], `${address}/${prefixLength}`, [
+  const { gateway } = network;
+  return installChainScript(fault, network, [
     `-s ${gateway} -j RETURN`,
     `-d ${gateway} -j RETURN`,
-    ...BLOCKED_PORT_RANGES[cluster].flatMap((ports) =>
+    ...BLOCKED_PORT_RANGES[fault].flatMap((ports) =>
       ["tcp", "udp"].flatMap((protocol) =>
         ["sport", "dport"].flatMap((end) => [
           `-i "$device" -p ${protocol} --${end} ${ports} -j DROP`,
@@ -98,25 +95,20 @@ export function buildBlockClusterPortsScript(
  * Returns a script that forces tailnet traffic through the relay, which uses TCP, by dropping direct UDP traffic
  * between peers.
  */
-export function buildForceRelayScript({ address, prefixLength }: ContainerNetwork): string {
-  return installChainScript(FORCE_RELAY_IPTABLES_CHAIN, `${address}/${prefixLength}`, [
-    `-i "$device" -p udp -j DROP`,
-    `-o "$device" -p udp -j DROP`,
-  ]);
+export function buildForceRelayScript(network: ContainerNetwork): string {
+  return installChainScript("relay-only", network, [`-i "$device" -p udp -j DROP`, `-o "$device" -p udp -j DROP`]);
 }
 
-export function buildDropLargePacketsScript({ address, prefixLength }: ContainerNetwork): string {
+export function buildDropLargePacketsScript(network: ContainerNetwork): string {
   const large = `-m length --length ${MTU_BLACK_HOLE_MAX_PACKET_BYTES + 1}: -j DROP`;
-  return installChainScript(MTU_BLACK_HOLE_IPTABLES_CHAIN, `${address}/${prefixLength}`, [
-    `-i "$device" ${large}`,
-    `-o "$device" ${large}`,
-  ]);
+  return installChainScript("small-packets", network, [`-i "$device" ${large}`, `-o "$device" ${large}`]);
 }
 
-function installChainScript(chain: string, subnet: string, rules: readonly string[]): string {
+function installChainScript(fault: PacketFilterFault, network: ContainerNetwork, rules: readonly string[]): string {
+  const chain = IPTABLES_CHAIN_BY_FAULT[fault];
   return [
     "set -eu",
-    findInterfaceScript(subnet),
+    findInterfaceScript(network),
     `iptables -w -N ${chain} 2>/dev/null || iptables -w -F ${chain}`,
     ...rules.map((rule) => `iptables -w -A ${chain} ${rule}`),
     ...BUILT_IN_CHAINS.map(
@@ -135,10 +127,10 @@ export function buildRemoveChainScript(chain: string): string {
 }
 
 /** Returns a script that delays every outgoing packet, and therefore every response. */
-export function buildAddDelayScript({ address, prefixLength }: ContainerNetwork, delay: Duration): string {
+export function buildAddDelayScript(network: ContainerNetwork, delay: Duration): string {
   return [
     "set -eu",
-    findInterfaceScript(`${address}/${prefixLength}`),
+    findInterfaceScript(network),
     `said=$(tc qdisc replace dev "$device" root netem delay ${delay.milliseconds}ms 2>&1) && exit 0`,
     `case $said in *"qdisc kind is unknown"*) exit ${NETEM_MISSING_EXIT_CODE} ;; *) echo "$said" >&2 ;; esac`,
     "exit 1",
@@ -146,16 +138,17 @@ export function buildAddDelayScript({ address, prefixLength }: ContainerNetwork,
 }
 
 /** Returns a script that removes the packet delay, if there is one. */
-export function buildRemoveDelayScript({ address, prefixLength }: ContainerNetwork): string {
+export function buildRemoveDelayScript(network: ContainerNetwork): string {
   return [
     "set -eu",
-    findInterfaceScript(`${address}/${prefixLength}`),
+    findInterfaceScript(network),
     `if tc qdisc show dev "$device" root | grep -q netem; then tc qdisc del dev "$device" root; fi`,
   ].join("\n");
 }
 
 /** Returns shell code that sets $device to the network interface with an address in the subnet. */
-function findInterfaceScript(subnet: string): string {
+function findInterfaceScript({ address, prefixLength }: ContainerNetwork): string {
+  const subnet = `${address}/${prefixLength}`;
   return [
     `device=$(ip -4 -o address show to ${subnet} | awk 'NR == 1 { print $2 }')`,
     `[ -n "$device" ] || { echo "no interface has an address in ${subnet}" >&2; exit 1; }`,

@@ -2,23 +2,18 @@
 import { setTimeout as pause } from "node:timers/promises";
 import type { Environment } from "../../../environments/schema";
 import { connect } from "../../../scripts/systems/connect";
-import { readLabEndpointsAndCredentials } from "../../systems/credentials";
 import { createLabFaultInjector } from "../break/command";
 import { DockerClient } from "../../../scripts/systems/docker";
 import { readSecretValue } from "../../../scripts/systems/secrets";
-import { startLoadTest } from "../load/generator";
-import { listLabMachines, findPublishedPortAddress } from "../../systems/machines";
-import { createLabClients } from "../../systems/clients";
+import { sendLightTraffic } from "../load/light-traffic";
+import { listLabMachines, publishedPortUrl } from "../../systems/machines";
+import { connectToLabNomad } from "../../systems/clients";
 import { collectLabStatus } from "../status/collect";
 import { runningTasks } from "../../../scripts/health/logs-and-exec/tasks";
 import type { OutageTarget, OutageTestOperations, TaskContainer } from "./outage";
 import { findLastTemplateRetryTime } from "./template-retries";
 import type { Lab } from "../../environments/schema";
 
-/** Request rate to each node's gateway: enough to detect a one-second gap, while adding negligible load. */
-const REQUESTS_PER_SECOND = 5;
-/** Paths to request: one that the API serves by itself, and one that queries Convex. */
-const READ_PATHS = ["/health", "/ops/ingestion/runs?page_size=1"];
 /** Number of systemd journal lines to search: twenty minutes' worth if the Nomad agent logs errors continuously. */
 const JOURNAL_LINES = 20_000;
 /**
@@ -33,15 +28,11 @@ export async function createLabOutageOperations(
   write: (line: string) => void,
   engine = new DockerClient(),
 ): Promise<OutageTestOperations> {
-  const access = readLabEndpointsAndCredentials(env);
   const machines = listLabMachines(env, lab);
   const nodes = machines.filter(({ role }) => role === "node");
   const breaker = createLabFaultInjector(env, lab, engine);
-  const { nomad } = createLabClients(env, lab, access);
-  if (!nomad)
-    throw new Error(
-      "the jobs are not deployed, so an outage test would be inconclusive; bring the lab up with: npm run lab",
-    );
+  const nomad = connectToLabNomad(env);
+  const gateways = nodes.map((node) => publishedPortUrl(node, env.ports.api));
   // Read the app's API token before the outage, because secrets cannot be read while OpenBao is down.
   const token = await readSecretValue(connect(env), "API_TOKEN");
   const faultsByOutage = new Map<OutageTarget, Awaited<ReturnType<typeof breaker.break>>>();
@@ -86,39 +77,13 @@ export async function createLabOutageOperations(
       void (await breaker.heal(
         faultsByOutage.has(outage) ? { entries: faultsByOutage.get(outage) } : { names: [outage] },
       )),
-    traffic: (signal) =>
-      Promise.all(
-        nodes.map((node) => {
-          const address = findPublishedPortAddress(node, env.ports.api);
-          if (!address)
-            throw new Error(
-              `the API's port ${env.ports.api} of ${node.name} is not published, so no request can reach it; add it to lab.published of the environment`,
-            );
-          return startLoadTest({
-            url: `http://${address}`,
-            rate: REQUESTS_PER_SECOND,
-            reads: READ_PATHS,
-            token,
-            signal,
-          }).done;
-        }),
-      ),
+    traffic: (signal) => sendLightTraffic(gateways, token, signal),
     lastTemplateRetry: async () => {
-      const due = await Promise.all(
-        nodes.map(async ({ container }) =>
-          findLastTemplateRetryTime(
-            await engine.lines([
-              "exec",
-              container,
-              "sh",
-              "-c",
-              `journalctl -u nomad -n ${JOURNAL_LINES} | grep -F '(retry attempt' | tail -n ${RETRY_LINES}`,
-            ]),
-          ),
-        ),
+      const script = `journalctl -u nomad -n ${JOURNAL_LINES} | grep -F '(retry attempt' | tail -n ${RETRY_LINES}`;
+      const journals = await Promise.all(
+        nodes.map(({ container }) => engine.lines(["exec", container, "sh", "-c", script])),
       );
-      const known = due.flatMap((time) => time ?? []);
-      return known.length === 0 ? undefined : Math.max(...known);
+      return findLastTemplateRetryTime(journals.flat());
     },
   };
 }

@@ -5,15 +5,15 @@ import { JOBS } from "../../../contracts/services";
 import { Duration } from "../../../contracts/units";
 import { createLabFaultInjector } from "../../commands/break/command";
 import type { FaultRecord } from "../../commands/break/active-faults";
-import { startLoadTest } from "../../commands/load/generator";
+import { sendLightTraffic } from "../../commands/load/light-traffic";
 import { collectLabStatus } from "../../commands/status/collect";
 import { DockerClient } from "../../../scripts/systems/docker";
 import { connect } from "../../../scripts/systems/connect";
 import { parseJsonBody, request } from "../../../scripts/systems/http";
-import { listLabMachines, findPublishedPortAddress } from "../../systems/machines";
+import { listLabMachines, publishedPortUrl } from "../../systems/machines";
 import { NomadOperatorClient } from "../../../scripts/systems/nomad/operator";
 import { readSecretValue } from "../../../scripts/systems/secrets";
-import { openDrillLab, publishedPortUrl } from "../local-lab";
+import { openDrillLab } from "../local-lab";
 import { withoutDrillChanges, withDrillVersionInJobMeta } from "../job-variants";
 import { errorMessage } from "../../../scripts/command/format";
 import { GUARANTEED_RECOVERY_TIME, type RecoveryDrillLabOperations } from "./cell";
@@ -22,8 +22,6 @@ import { measureApiDowntime } from "./api-downtime";
 import type { RecoveryDrillFault } from "./matrix";
 import type { Lab } from "../../environments/schema";
 
-/** Request rate per gateway: enough to detect a one-second gap. */
-const REQUESTS_PER_SECOND = 5;
 /** Delay between restoring two groups of machines, to simulate some starting more slowly than others. */
 const STAGGERED_START_DELAY = Duration.seconds(30);
 /**
@@ -120,19 +118,7 @@ export async function openRecoveryLab(
         }
         await breaker.heal({ entries: broken }, say);
       },
-      traffic: (ends) =>
-        Promise.all(
-          nodes.map(
-            (node) =>
-              startLoadTest({
-                url: `http://${findPublishedPortAddress(node, env.ports.api)}`,
-                rate: REQUESTS_PER_SECOND,
-                reads: ["/health", "/ops/ingestion/runs?page_size=1"],
-                token,
-                signal: ends,
-              }).done,
-          ),
-        ),
+      traffic: (ends) => sendLightTraffic(gateways, token, ends),
     },
     close: async () => {
       for (const id of versions) {
