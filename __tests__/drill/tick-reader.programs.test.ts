@@ -7,7 +7,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { DrillClock } from "../../lab/drills/clock";
 import { WorkerHeartbeatReader } from "../../lab/drills/tick-reader";
 import { WorkerHeartbeatStore } from "../../lab/drills/tick-record";
-import { DockerClient } from "../../scripts/systems/docker";
+import { LabDockerClient } from "../../lab/systems/docker";
 import type { LabMachineDefinition } from "../../lab/systems/machines";
 
 const hasPython = spawnSync("python3", ["--version"], { stdio: "ignore" }).status === 0;
@@ -43,7 +43,7 @@ describeWithPython("reading worker heartbeats on a node (needs python3)", () => 
     const record = new WorkerHeartbeatStore();
     const clock = new DrillClock();
     reader = new WorkerHeartbeatReader({
-      engine: new DockerClient([shim]),
+      engine: new LabDockerClient([shim]),
       nodes: [node],
       dataDir: folder,
       record,
@@ -82,7 +82,7 @@ describeWithPython("reading worker heartbeats on a node (needs python3)", () => 
     for (const name of many) writeFileSync(join(crowd, name), tick(1).replace("host/7/ab", name));
     const record = new WorkerHeartbeatStore();
     reader = new WorkerHeartbeatReader({
-      engine: new DockerClient([shim]),
+      engine: new LabDockerClient([shim]),
       nodes: [node],
       dataDir: folder,
       record,
@@ -105,7 +105,7 @@ describeWithPython("reading worker heartbeats on a node (needs python3)", () => 
 
   test("waiting for the heartbeat log reader fails, naming the node, if that node's logs cannot be read", async () => {
     reader = new WorkerHeartbeatReader({
-      engine: new DockerClient([shim]),
+      engine: new LabDockerClient([shim]),
       nodes: [{ ...node, name: "server-2" }],
       dataDir: folder,
       record: new WorkerHeartbeatStore(),

@@ -6,7 +6,7 @@ import { Duration } from "../../contracts/units";
 import { readEnvironmentImageLock } from "../../environments/files";
 import { getBackupNode } from "../../environments/schema";
 import { rewriteImageRepositoryToLoopback } from "../../lab/commands/registry";
-import { DockerClient } from "../../scripts/systems/docker";
+import { LabDockerClient } from "../../lab/systems/docker";
 import { postgresVolumeFolder } from "../../scripts/systems/platform-postgres";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { A_BACKUP, awaitStream, backupStatus, streamStatus } from "./support/backups";
@@ -45,7 +45,7 @@ const serverImage = () =>
 
 /** Pushes a double of another release: the lab's image with one more Dockerfile instruction. */
 async function publish(tag: string, instructions: string): Promise<void> {
-  const docker = new DockerClient();
+  const docker = new LabDockerClient();
   const name = `${rewriteImageRepositoryToLoopback(environment.images.postgres, environment.images.registry, lab)}:${tag}`;
   await docker.text(["build", "--tag", name, "-"], { input: `FROM ${lab.sources.postgres}\n${instructions}\n` });
   await docker.text(["push", name]);

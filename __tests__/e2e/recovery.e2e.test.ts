@@ -6,7 +6,7 @@ import { Duration } from "../../contracts/units";
 import { runFaultRecoveryScenario, isUnalertedOutage } from "../../lab/drills/recovery/cell";
 import { openRecoveryLab } from "../../lab/drills/recovery/lab";
 import { listQuickRecoveryScenarios } from "../../lab/drills/recovery/matrix";
-import { DockerClient } from "../../scripts/systems/docker";
+import { LabDockerClient } from "../../lab/systems/docker";
 import { describeUnless } from "../systems/terraform/support/terraform";
 import { environment, eventually, gvfxLab, lab, labMissing } from "./support/lab-fixture";
 
@@ -47,7 +47,7 @@ describeUnless(labMissing(), "a witness node that is lost with its data", () => 
   test(
     "is recreated by one deploy, joins the tailnet with a new single-use key, and rejoins the Nomad cluster",
     async () => {
-      const engine = new DockerClient();
+      const engine = new LabDockerClient();
       const usedKeys = async (): Promise<number> => {
         const keys = await engine.text([
           "exec",

@@ -14,7 +14,7 @@ import { selectLocalImagesToPush } from "../../lab/commands/app-source";
 import { LabRegistry } from "../../lab/commands/registry";
 import { synthesizeLab } from "../../lab/commands/terraform";
 import { connect } from "../../scripts/systems/connect";
-import { DockerClient } from "../../scripts/systems/docker";
+import { LabDockerClient } from "../../lab/systems/docker";
 import { connectToLegacyHost } from "../../migration/systems/legacy-host";
 import { run } from "../../scripts/systems/run";
 import { Terraform } from "../../scripts/systems/terraform/terraform";
@@ -52,7 +52,7 @@ const CHECKOUT = process.cwd();
 const FOLDER = join(tmpdir(), "gvfx-total-loss");
 const PASSPHRASE = "correct horse battery staple";
 const KEYS = kvPaths(namespace);
-const engine = new DockerClient();
+const engine = new LabDockerClient();
 
 const kitFile = (name: string): string => join(FOLDER, `${name}.age`);
 const withKit = (kit: string, next = "") => ({

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { APP_IMAGE_ROLES, IMAGE_ROLES, parseImageLock } from "../../contracts/images";
 import { serviceJobs } from "../../constructs/jobs/service";
 import { loadEnvironment } from "../../environments/load";
-import { DockerClient } from "../../scripts/systems/docker";
+import { LabDockerClient } from "../../lab/systems/docker";
 import { LabRegistry } from "../../lab/commands/registry";
 import { withServices } from "../jobs/support/service-examples";
 
@@ -62,7 +62,7 @@ const requested = (what: string) =>
     .split("\n")
     .filter((line) => line.includes(what));
 const registry = (sources = lab.sources, variables: Record<string, string> = {}) =>
-  new LabRegistry(environment, lab, sources, new DockerClient([program], { ...process.env, ...variables }));
+  new LabRegistry(environment, lab, sources, new LabDockerClient([program], { ...process.env, ...variables }));
 
 test("a pushed image is pinned by the registry's digest, and both nodes pull it by that digest", async () => {
   expect(await registry().distribute(() => undefined)).toBe(`${IMAGE_ROLES.length} of ${IMAGE_ROLES.length} pushed`);
@@ -87,7 +87,7 @@ test("pushing fails with the name and build command of an image that was never b
   const before = readFileSync(environment.images.lockFile, "utf8");
   await expect(
     registry({ ...lab.sources, backend: "gvfx-lab/missing:lab" }).distribute(() => undefined),
-  ).rejects.toThrow(/ gvfx-lab\/missing:lab \(backend\) .*: node scripts\/lab\/images\.mjs$/);
+  ).rejects.toThrow(/ gvfx-lab\/missing:lab \(backend\) .*: node lab\/commands\/images\.mjs$/);
   expect(readFileSync(environment.images.lockFile, "utf8")).toBe(before);
 });
 
@@ -114,7 +114,7 @@ test("an image push is retried when its connection to the registry is reset", as
 
 test("a service's image is copied from the local daemon, and its job runs the copy", async () => {
   const env = { ...environment, services: withServices({ redis: { image: "redis:8" } }).services };
-  const own = new LabRegistry(env, lab, lab.sources, new DockerClient([program]));
+  const own = new LabRegistry(env, lab, lab.sources, new LabDockerClient([program]));
   await own.distribute(() => undefined);
   const copy = `${env.images.registry.host}/svc-redis@${digest(1)}`;
   expect(requested("tag redis:8 127.0.0.1:")).toHaveLength(1);

@@ -7,7 +7,7 @@ import { listBuildArguments, localImageName, runImageBuild } from "../../scripts
 import { ReleaseImageBuilder } from "../../scripts/release/images";
 import { parseCommitFromImageSource, type AppImages } from "../../scripts/systems/app/release-history";
 import { connect } from "../../scripts/systems/connect";
-import { DockerClient } from "../../scripts/systems/docker";
+import { LabDockerClient } from "../../lab/systems/docker";
 import { problem } from "../command/support/problem";
 import { environment } from "../jobs/support/example-environment";
 import { describeWithEngine } from "../lab/frontend/support/double-container";
@@ -24,7 +24,7 @@ jest.mock("../../scripts/command/invocation", () => ({
 const NAME = `gvfx-release-test-${process.pid}`;
 
 describeWithEngine("the images of a release", ["registry:3"], () => {
-  const engine = new DockerClient();
+  const engine = new LabDockerClient();
   let app: AppRepository;
   let env: typeof environment;
   let first: AppImages;

@@ -15,7 +15,7 @@ import { createGitRunner } from "../../scripts/systems/app/repository";
 import { ConsulCluster } from "../../scripts/systems/consul/cluster";
 import { createConvexCli } from "../../scripts/systems/convex/cli";
 import { callFunction } from "../../scripts/systems/convex/functions";
-import { DockerClient } from "../../scripts/systems/docker";
+import { LabDockerClient } from "../../lab/systems/docker";
 import { request } from "../../scripts/systems/http";
 import { replaceFile } from "../../scripts/systems/replace-file";
 import { run } from "../../scripts/systems/run";
@@ -45,7 +45,7 @@ const node = (): SshTarget => ({
   hostKey: "ssh-ed25519 AAAA",
 });
 /** A double of Docker that creates a file whenever it is run. */
-const docker = (): DockerClient => new DockerClient(["sh", "-c", 'touch "$0"', file()]);
+const docker = (): LabDockerClient => new LabDockerClient(["sh", "-c", 'touch "$0"', file()]);
 const convexCli = () =>
   createConvexCli(
     { side: "nomad", address: server.url, adminKey: async () => "key", instanceName: async () => "name" },

@@ -1,7 +1,7 @@
 /** Tells the platform's commands how to reach a lab: through local ports, with credentials from its Terraform states. */
 import type { Environment } from "../../environments/schema";
 import type { EnvironmentAccess, PowerSwitch } from "../../scripts/systems/connection";
-import { DockerClient } from "../../scripts/systems/docker";
+import { LabDockerClient } from "../systems/docker";
 import { requireLab } from "../environments/require-lab";
 import { connectToLab } from "../systems/connection";
 import { formatLabEndpoints } from "../systems/endpoints";
@@ -10,7 +10,7 @@ import { buildLabTerraformEnv } from "../systems/variables";
 
 export const access: EnvironmentAccess = {
   connect: (env, variables, readFile) =>
-    Object.assign(connectToLab(env, requireLab(env), variables, readFile, new DockerClient()), {
+    Object.assign(connectToLab(env, requireLab(env), variables, readFile, new LabDockerClient()), {
       power: createPowerSwitch(env),
     }),
   createCommandHints: (env) => createLabCommandHints(env.nomad.namespace),

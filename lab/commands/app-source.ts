@@ -6,7 +6,7 @@ import { TESTED_TAGS, type ImageRole } from "../../contracts/images";
 import { ProblemError } from "../../contracts/problem";
 import { readText } from "../../contracts/text-file";
 import type { Environment } from "../../environments/schema";
-import { DockerClient } from "../../scripts/systems/docker";
+import { LabDockerClient } from "../systems/docker";
 import { run } from "../../scripts/systems/run";
 import { parseList } from "../../scripts/command/options";
 import { listChromiumBuildArguments } from "../../scripts/deploy/images/build";
@@ -130,7 +130,7 @@ export async function copyAppStartScriptToLegacyHost(
 ): Promise<void> {
   const script = "scripts/daemonize-backend.sh";
   const replace = 'text=$(cat); if grep -q "^# Double of" "$0"; then printf "%s\\n" "$text" >"$0"; fi';
-  await new DockerClient().text(
+  await new LabDockerClient().text(
     ["exec", "--interactive", containerName("legacy"), "sh", "-ec", replace, `${legacy.checkout}/${script}`],
     {
       input: readText(join(checkout, script)).replaceAll("\r\n", "\n"),

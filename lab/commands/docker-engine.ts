@@ -4,7 +4,7 @@ import { ProblemError } from "../../contracts/problem";
 import { Duration, Size } from "../../contracts/units";
 import type { ProcessEnvVariables } from "../../scripts/command/io";
 import { parseJson } from "../../scripts/command/json";
-import { DockerClient } from "../../scripts/systems/docker";
+import { LabDockerClient } from "../systems/docker";
 import { readDockerContextVariables } from "../systems/docker-context";
 import { formatBytes } from "../../scripts/command/format";
 
@@ -40,7 +40,7 @@ export async function requireSupportedEngine(variables: ProcessEnvVariables = pr
 
   const signal = AbortSignal.timeout(RESPONSE_TIMEOUT.milliseconds);
   const query = (...args: string[]): Promise<string> =>
-    new DockerClient(["docker"], variables).text(args, { signal }).catch((error: unknown) => {
+    new LabDockerClient(["docker"], variables).text(args, { signal }).catch((error: unknown) => {
       if (!signal.aborted) throw error;
       return refuse("unresponsive", "the engine", `it did not respond within ${RESPONSE_TIMEOUT}`, "restart Docker");
     });

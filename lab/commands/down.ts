@@ -6,7 +6,7 @@ import { getGvfxEnvValue } from "../../environments/load";
 import { outputFolder } from "../../environments/output";
 import type { Environment } from "../../environments/schema";
 import { containerName } from "../constructs/names";
-import { DockerClient } from "../../scripts/systems/docker";
+import { LabDockerClient } from "../systems/docker";
 import { SSH_FOLDER } from "../systems/ssh-login";
 import { readLabEndpointsAndCredentials } from "../systems/credentials";
 import { connect } from "../../scripts/systems/connect";
@@ -82,7 +82,7 @@ async function removeNomadVariables(env: Environment): Promise<string> {
  * Terraform state.
  */
 async function removeLabResources(env: Environment, lab: Lab): Promise<string> {
-  const engine = new DockerClient();
+  const engine = new LabDockerClient();
   const prefix = containerName("");
   const containers = await engine.lines(["ps", "--all", "--filter", `name=^${prefix}`, "--format", "{{.Names}}"]);
   if (containers.length > 0) await engine.text(["rm", "--force", "--volumes", ...containers]);

@@ -11,7 +11,7 @@ import { printJobLogs } from "../../scripts/health/logs-and-exec/job-logs";
 import { SYSTEMD_UNITS_WITH_VIEWABLE_LOGS, parseLineCount } from "../../scripts/health/logs-and-exec/options";
 import { runningTasks, selectTask } from "../../scripts/health/logs-and-exec/tasks";
 import { createCommandActionFactory } from "../../scripts/systems/command-context";
-import { DockerClient } from "../../scripts/systems/docker";
+import { LabDockerClient } from "../systems/docker";
 import type { NomadClient } from "../../scripts/systems/nomad/client";
 import { resolveJobName } from "../../scripts/systems/nomad/job-names";
 import { requireLab } from "../environments/require-lab";
@@ -20,7 +20,7 @@ import { listLabMachines, type LabMachineDefinition } from "../systems/machines"
 
 export interface LabLogsAndExecDependencies extends CommandIo {
   /** Docker client. @default the local Docker daemon */
-  readonly engine?: DockerClient;
+  readonly engine?: LabDockerClient;
   /** Creates the Nomad client. @default the lab's Nomad, with credentials from the Terraform states */
   readonly nomad?: (env: Environment) => Pick<NomadClient, "allocations" | "taskLog">;
   /** Whether `exec` allocates a TTY. @default whether standard input and output are a terminal */
@@ -40,7 +40,7 @@ export function registerLogsAndExecCommands(
   environment: () => Environment,
   io: LabLogsAndExecDependencies = {},
 ): void {
-  const { engine = new DockerClient(), nomad = connectToLabNomad } = io;
+  const { engine = new LabDockerClient(), nomad = connectToLabNomad } = io;
   const { terminal = process.stdin.isTTY && process.stdout.isTTY } = io;
   const run = createCommandActionFactory(environment, io);
 

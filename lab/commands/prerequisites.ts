@@ -2,7 +2,7 @@
 import { createServer } from "node:net";
 import { containerName } from "../constructs/names";
 import type { Environment } from "../../environments/schema";
-import { DockerClient } from "../../scripts/systems/docker";
+import { LabDockerClient } from "../systems/docker";
 import { readStackOutputs } from "../../scripts/systems/terraform/state-outputs";
 import { run } from "../../scripts/systems/run";
 import { terraformBinary } from "../../scripts/systems/terraform/binary";
@@ -16,7 +16,7 @@ export async function checkLabPrerequisites(env: Environment, lab: Lab): Promise
       () => undefined,
       (error: Error) => error.message,
     );
-  const engine = new DockerClient();
+  const engine = new LabDockerClient();
   const [docker, terraform, ssh] = await Promise.all([
     requireSupportedEngine().then(
       () => undefined,
@@ -57,7 +57,7 @@ export async function checkLabPrerequisites(env: Environment, lab: Lab): Promise
 }
 
 /** Returns the subnet of an existing lab network if it differs from the environment's. */
-async function findConflictingSubnet(engine: DockerClient, { network }: Lab): Promise<string | undefined> {
+async function findConflictingSubnet(engine: LabDockerClient, { network }: Lab): Promise<string | undefined> {
   const subnet = "{{(index .IPAM.Config 0).Subnet}}";
   const { status, output } = await engine.call(["network", "inspect", "--format", subnet, network.name]);
   return status === 0 && output.trim() !== network.subnet ? output.trim() : undefined;
@@ -65,7 +65,7 @@ async function findConflictingSubnet(engine: DockerClient, { network }: Lab): Pr
 
 /** Returns the host ports that the lab needs to publish, but that another program already uses. */
 export async function findBusyPorts(
-  engine: Pick<DockerClient, "lines">,
+  engine: Pick<LabDockerClient, "lines">,
   { published }: Pick<Lab, "published">,
 ): Promise<number[]> {
   const own = (await engine.lines(["ps", "--filter", `name=^${containerName("")}`, "--format", "{{.Ports}}"])).join();

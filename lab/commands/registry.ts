@@ -20,8 +20,9 @@ import { updateImageLock } from "../../scripts/systems/image-lock";
 import { pollUntil } from "../../scripts/command/poll";
 import { selectImageTagToPin } from "../../scripts/deploy/first-deploy/pin-images";
 import { pushWithRetries } from "../../scripts/deploy/images/push";
-import { DockerClient, DockerError } from "../../scripts/systems/docker";
-import { hasManifest, isRegistryUp } from "../../scripts/systems/registry";
+import { DockerError } from "../../scripts/systems/docker";
+import { LabDockerClient } from "../systems/docker";
+import { hasManifest, isRegistryUp } from "../systems/registry";
 import { LOCALLY_BUILT_APP_IMAGE_TAG } from "./app-source";
 import type { Lab } from "../environments/schema";
 import { listServiceImages, type ServiceImage } from "../../environments/service-images";
@@ -74,7 +75,7 @@ export class LabRegistry {
     private readonly env: Environment,
     private readonly lab: Lab,
     private readonly sources: Readonly<Record<ImageRole, string>> = lab.sources,
-    private readonly engine = new DockerClient(),
+    private readonly engine = new LabDockerClient(),
   ) {
     if (!env.images.lockFile)
       throw new Error(
@@ -273,7 +274,7 @@ class NodeImagePuller {
 
   constructor(
     private readonly node: string,
-    private readonly engine: DockerClient,
+    private readonly engine: LabDockerClient,
   ) {}
 
   /** Waits until the Docker daemon responds, then records which images it has. */

@@ -1,12 +1,12 @@
 /** Dependencies of the operator actions that a drill performs. */
 import type { Duration } from "../../contracts/units";
-import type { DockerClient } from "../../scripts/systems/docker";
+import type { LabDockerClient } from "../systems/docker";
 import type { Terraform } from "../../scripts/systems/terraform/terraform";
 import type { DrillWorkerJobController } from "./worker-jobs";
 
 export interface OperatorActionDependencies {
   readonly jobs: DrillWorkerJobController;
-  readonly engine: DockerClient;
+  readonly engine: LabDockerClient;
   readonly terraform: Pick<Terraform, "apply">;
   readonly workerNode: () => string;
   /** Nomad's data directory on a node. */

@@ -8,7 +8,7 @@ import { JOBS } from "../../contracts/services";
 import { Duration } from "../../contracts/units";
 import type { FaultInjector } from "../commands/break/fault-injector";
 import { CONSUL_SERVERS_TARGET } from "../commands/break/targets";
-import type { DockerClient } from "../../scripts/systems/docker";
+import type { LabDockerClient } from "../systems/docker";
 import type { LabMachineDefinition } from "../systems/machines";
 import type { FaultRequiringRevert, SelfRecoveringFault, FaultTarget } from "./case";
 import type { TimelineEventRecorder, DrillStepResult } from "./drill-lab";
@@ -33,7 +33,7 @@ const PROCESS_EXIT_TIMEOUT = Duration.seconds(5);
 export class LabFaultInjector {
   constructor(
     private readonly breaker: FaultInjector,
-    private readonly engine: DockerClient,
+    private readonly engine: LabDockerClient,
     private readonly jobs: DrillWorkerJobController,
     private readonly at: FaultTargetLocator,
   ) {}

@@ -11,7 +11,7 @@ import { connect } from "../../scripts/systems/connect";
 import { readLabEndpointsAndCredentials } from "../systems/credentials";
 import { createLabFaultInjector } from "../commands/break/command";
 import type { FaultInjector } from "../commands/break/fault-injector";
-import { DockerClient } from "../../scripts/systems/docker";
+import { LabDockerClient } from "../systems/docker";
 import { listLabMachines, publishedPortUrl, type LabMachineDefinition } from "../systems/machines";
 import { readSecretValue } from "../../scripts/systems/secrets";
 import { connectToLabNomad } from "../systems/clients";
@@ -59,7 +59,7 @@ interface OpenDrillLabOptions {
   readonly signal: AbortSignal;
   readonly say: (line: string) => void;
   /** The container engine. @default the local engine */
-  readonly engine?: DockerClient;
+  readonly engine?: LabDockerClient;
   /** Skips the lab's drill setup and health checks, for a caller that only cleans up after a drill. @default false */
   readonly bare?: boolean;
 }
@@ -71,7 +71,7 @@ interface OpenDrillLabOptions {
 export async function openDrillLab(
   env: Environment,
   lab: Lab,
-  { signal, say, engine = new DockerClient(), bare = false }: OpenDrillLabOptions,
+  { signal, say, engine = new LabDockerClient(), bare = false }: OpenDrillLabOptions,
 ): Promise<DrillLabSession> {
   const access = readLabEndpointsAndCredentials(env);
   const machines = listLabMachines(env, lab);
@@ -223,7 +223,7 @@ export async function openDrillLab(
 async function platformProblems(
   env: Environment,
   lab: Lab,
-  engine: DockerClient,
+  engine: LabDockerClient,
   operator: NomadOperatorClient,
   running: (policy: "lease") => readonly RunningWorker[],
 ): Promise<string[]> {

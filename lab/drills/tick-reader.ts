@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import { z } from "zod";
 import { Duration } from "../../contracts/units";
-import type { DockerClient } from "../../scripts/systems/docker";
+import type { LabDockerClient } from "../systems/docker";
 import type { LabMachineDefinition } from "../systems/machines";
 import { pollUntil } from "../../scripts/command/poll";
 import type { DrillClock } from "./clock";
@@ -64,7 +64,7 @@ const readerOutputSchema = z.union([
 ]);
 
 interface HeartbeatTickReaderProps {
-  readonly engine: DockerClient;
+  readonly engine: LabDockerClient;
   readonly nodes: readonly LabMachineDefinition[];
   /** Nomad's data directory on a node. */
   readonly dataDir: string;

@@ -1,7 +1,7 @@
 /** Operates on the drill's two Nomad jobs: the platform's worker, and a lease-less worker for comparison. */
 import { JOBS } from "../../contracts/services";
 import type { Environment } from "../../environments/schema";
-import type { DockerClient } from "../../scripts/systems/docker";
+import type { LabDockerClient } from "../systems/docker";
 import type { LabMachineDefinition } from "../systems/machines";
 import type { NomadAllocation, NomadClient } from "../../scripts/systems/nomad/client";
 import {
@@ -36,7 +36,7 @@ export class DrillWorkerJobController {
   constructor(
     private readonly env: Environment,
     private readonly nodes: readonly LabMachineDefinition[],
-    private readonly engine: DockerClient,
+    private readonly engine: LabDockerClient,
     private readonly client: NomadClient,
     readonly operator: NomadOperatorClient,
   ) {}

@@ -5,7 +5,7 @@ import { Duration } from "../../contracts/units";
 import type { Environment } from "../../environments/schema";
 import { readCredentials } from "../../scripts/systems/credentials";
 import type { ProcessEnvVariables } from "../../scripts/command/io";
-import type { DockerClient } from "../../scripts/systems/docker";
+import type { LabDockerClient } from "./docker";
 import { extendTransport, NOMAD_TOKEN_OUTPUTS, type Connection } from "../../scripts/systems/connection";
 import { requireJson } from "../../scripts/systems/http";
 import { findMachineSshTarget } from "../../scripts/systems/machines";
@@ -39,7 +39,7 @@ export function connectToLab(
   lab: Lab,
   variables: ProcessEnvVariables,
   readFile: (path: string) => string,
-  engine: DockerClient,
+  engine: LabDockerClient,
 ): Connection {
   const env = addLabSshHostKeys(given);
   const machines = listLabMachines(env, lab);

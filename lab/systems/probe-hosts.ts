@@ -6,11 +6,11 @@ import { EXIT_NODE_TAG, listLabTailnetDevices } from "../constructs/members";
 import { tailnetMachines } from "../../constructs/tailnet/parties";
 import { requireTailnetEnvironment } from "../../constructs/tailnet/policy";
 import type { Environment } from "../../environments/schema";
-import type { DockerClient } from "../../scripts/systems/docker";
+import type { LabDockerClient } from "./docker";
 import type { NetworkProbeHost } from "../../scripts/systems/connection";
 import type { Lab } from "../environments/schema";
 
-export function listLabProbeHosts(given: Environment, lab: Lab, engine: DockerClient): NetworkProbeHost[] {
+export function listLabProbeHosts(given: Environment, lab: Lab, engine: LabDockerClient): NetworkProbeHost[] {
   const env = requireTailnetEnvironment(given);
   const { operators, operatorGroup, userGroup, userGroupMembers } = env.tailnet;
   const machines = tailnetMachines(env);

@@ -15,7 +15,7 @@ const EXEMPT = {
   "it writes only the live line, which lab/drills/progress.ts filters": ["lab/drills/command.ts"],
   "they write nothing, or only a fixed prompt": ["scripts/command/interrupt.ts", "scripts/keys/kit/command.ts"],
   "they attach the operator's own session, which must stay byte-exact": [
-    "scripts/systems/docker.ts",
+    "lab/systems/docker.ts",
     "scripts/systems/ssh.ts",
   ],
   "the CLI reads and filters its output": ["scripts/systems/terraform/supervisor.cjs"],

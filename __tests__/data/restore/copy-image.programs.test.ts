@@ -2,7 +2,8 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import { buildPullImageCommand, wrapRemoteShellScript } from "../../../scripts/data/restore/node/shell";
-import { isRegistryUp, RegistryClient } from "../../../scripts/systems/registry";
+import { RegistryClient } from "../../../scripts/systems/registry";
+import { isRegistryUp } from "../../../lab/systems/registry";
 import { waitFor } from "../../jobs/support/nomad-agent";
 import { describeUnless } from "../../systems/terraform/support/terraform";
 import { readCommands } from "../backup/support/off-site-guide";

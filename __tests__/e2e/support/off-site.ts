@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { kvPaths } from "../../../contracts/kv";
 import { LAB_S3 } from "../../../lab/environments/lab-s3";
-import { DockerClient } from "../../../scripts/systems/docker";
+import { LabDockerClient } from "../../../lab/systems/docker";
 import { awaitStream, backup, type Fingerprint } from "./backups";
 import { requestConsul, eventually, gvfxData, gvfxLab, gvfxLease, lab, LAB, namespace } from "./lab-fixture";
 import { Operator } from "./runbook";
@@ -16,7 +16,7 @@ const S3 = "gvfx-offsite-s3";
 export const S3_KEYS = { BACKUP_S3_KEY_ID: "offsite-key", BACKUP_S3_SECRET_KEY: "offsite-secret" };
 const REPORTS = ".gvfx/lab/data/restore";
 const KEYS = kvPaths(namespace);
-const engine = new DockerClient();
+const engine = new LabDockerClient();
 
 export const removeS3 = () => engine.call(["rm", "--force", "--volumes", S3]);
 export const attachS3 = () => engine.text(["network", "connect", "--ip", LAB_S3.address, lab.network.name, S3]);

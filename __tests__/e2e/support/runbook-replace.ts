@@ -4,7 +4,7 @@ import { BACKUP_STATUS_VARIABLE } from "../../../contracts/backup";
 import { JOBS } from "../../../contracts/services";
 import { getBackupNode } from "../../../environments/schema";
 import { deployStack } from "../../../scripts/deploy/deploy";
-import { DockerClient } from "../../../scripts/systems/docker";
+import { LabDockerClient } from "../../../lab/systems/docker";
 import { Terraform } from "../../../scripts/systems/terraform/terraform";
 import { A_BACKUP } from "./backups";
 import { eventually, namespace, nomadJson, running } from "./lab-fixture";
@@ -15,7 +15,7 @@ import type { Operator } from "./runbook";
  * @param disks pattern of the volumes that are lost; all by default
  */
 export async function prepareMachines({ env }: Operator, names: readonly string[], disks = ""): Promise<void> {
-  const engine = new DockerClient();
+  const engine = new LabDockerClient();
   for (const container of names.map(containerName)) {
     await engine.text(["rm", "--force", "--volumes", container]);
     await engine.text([

@@ -6,7 +6,7 @@ import type { WorkerRunningInterval } from "../../../lab/drills/result";
 import { parseHeartbeatTicks, groupTicksIntoIntervals } from "../../../lab/drills/analysis-ticks";
 import { WorkerHeartbeatReader } from "../../../lab/drills/tick-reader";
 import { WorkerHeartbeatStore } from "../../../lab/drills/tick-record";
-import { DockerClient } from "../../../scripts/systems/docker";
+import { LabDockerClient } from "../../../lab/systems/docker";
 import { listLabMachines } from "../../../lab/systems/machines";
 import type { CutoverSide } from "../../../scripts/systems/sides";
 import { environment, inMachine, lab, onLegacy } from "./lab-fixture";
@@ -36,7 +36,7 @@ export class WorkerTicks {
     .map((node) => ({
       node: node.name,
       reader: new WorkerHeartbeatReader({
-        engine: new DockerClient(),
+        engine: new LabDockerClient(),
         nodes: [node],
         dataDir: environment.nomad.dataDir,
         record: this.record,

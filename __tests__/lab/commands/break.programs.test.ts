@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { Duration } from "../../../contracts/units";
 import { FaultInjector } from "../../../lab/commands/break/fault-injector";
 import { ActiveFaults } from "../../../lab/commands/break/active-faults";
-import { DockerClient } from "../../../scripts/systems/docker";
+import { LabDockerClient } from "../../../lab/systems/docker";
 import type { LabMachineDefinition } from "../../../lab/systems/machines";
 import { request } from "../../../scripts/systems/http";
 import { createWait } from "../../support/wait";
@@ -62,7 +62,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
       };
     });
     breaker = new FaultInjector({
-      engine: new DockerClient(),
+      engine: new LabDockerClient(),
       machines,
       network: PREFIX,
       toolImage: IMAGE,
@@ -153,12 +153,12 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
   });
 
   test("a paused machine does not respond, and later resumes where it was", async () => {
-    const [before] = await new DockerClient().inspect([`${PREFIX}-server-2`]);
+    const [before] = await new LabDockerClient().inspect([`${PREFIX}-server-2`]);
     await breaker.break("pause", ["server-2"]);
     expect([reaches("server-1", "server-2", 8080), await operatorReaches("server-2")]).toEqual([false, false]);
     await breaker.heal();
     expect([reaches("server-1", "server-2", 8080), await operatorReaches("server-2")]).toEqual([true, true]);
-    expect((await new DockerClient().inspect([`${PREFIX}-server-2`]))[0].startedAt).toBe(before.startedAt);
+    expect((await new LabDockerClient().inspect([`${PREFIX}-server-2`]))[0].startedAt).toBe(before.startedAt);
   });
 
   test("a machine that is partitioned and then paused is healed of both faults", async () => {
@@ -171,7 +171,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
 
   test("a killed machine stays down until it is healed, and restarting a partitioned machine removes the partition", async () => {
     await breaker.break("kill", ["server-2"]);
-    expect((await new DockerClient().inspect([`${PREFIX}-server-2`]))[0].running).toBe(false);
+    expect((await new LabDockerClient().inspect([`${PREFIX}-server-2`]))[0].running).toBe(false);
     await breaker.heal();
     ports.set("server-2", docker("port", `${PREFIX}-server-2`, "8080/tcp"));
     await until(() => operatorReaches("server-2"), "the operator reaches server-2");
@@ -213,7 +213,7 @@ describeWithEngine(`breaking real containers (needs a container engine with the 
 
   test("injecting a fault into a container that does not exist fails, and the error says to run npm run lab", async () => {
     const absent = new FaultInjector({
-      engine: new DockerClient(),
+      engine: new LabDockerClient(),
       machines: [{ ...machines[0], container: `${PREFIX}-none` }],
       network: PREFIX,
       toolImage: IMAGE,

@@ -7,7 +7,8 @@ import { parsed } from "../../command/support/parsed";
 import { expectTranscript } from "../../command/support/transcript";
 import { loadEnvironment } from "../../../environments/load";
 import type { LabEndpointsAndCredentials } from "../../../lab/systems/credentials";
-import { DockerClient, DockerError } from "../../../scripts/systems/docker";
+import { DockerError } from "../../../scripts/systems/docker";
+import { LabDockerClient } from "../../../lab/systems/docker";
 import { registerLogsAndExecCommands, type LabLogsAndExecDependencies } from "../../../lab/commands/logs-and-exec";
 import { connectToLabNomad } from "../../../lab/systems/clients";
 import { formatLabEndpoints, formatPublishedEndpoints, formatLabShellExports } from "../../../lab/systems/endpoints";
@@ -20,11 +21,11 @@ beforeEach(() => void (folder = mkdtempSync(join(tmpdir(), "gvfx-look-"))));
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 /** Returns an engine whose CLI is replaced by a shell script. */
-function engineOf(script: string): DockerClient {
+function engineOf(script: string): LabDockerClient {
   const program = join(folder, "docker");
   writeFileSync(program, `#!/bin/sh\n${script}\n`);
   chmodSync(program, 0o755);
-  return new DockerClient([program]);
+  return new LabDockerClient([program]);
 }
 
 const allocation = (id: string, node: string, more: Partial<NomadAllocation> = {}): NomadAllocation => ({
@@ -61,7 +62,7 @@ async function transcript([name, ...args]: readonly string[], io: LabLogsAndExec
 const nomadOf = (client: Partial<NomadClient>) => () => client as NomadClient;
 
 describe("the lab's Docker client", () => {
-  const reason = (engine: DockerClient) =>
+  const reason = (engine: LabDockerClient) =>
     engine.text(["ps"]).then(
       () => "none",
       (error: DockerError) => [error.reason, error.message],
@@ -90,7 +91,7 @@ describe("the lab's Docker client", () => {
   );
 
   test("reports a missing Docker CLI as no-program, and names the program in the error", async () => {
-    expect(await reason(new DockerClient(["no-such-program-at-all"]))).toEqual([
+    expect(await reason(new LabDockerClient(["no-such-program-at-all"]))).toEqual([
       "no-program",
       expect.stringContaining(" no-such-program-at-all "),
     ]);

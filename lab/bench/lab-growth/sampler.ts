@@ -7,7 +7,7 @@ import { hostVolume, volumeFolder } from "../../../contracts/volumes";
 import type { Environment } from "../../../environments/schema";
 import { runningTasks, type RunningTask } from "../../../scripts/health/logs-and-exec/tasks";
 import type { ConvexInstance } from "../../../scripts/systems/convex/instance";
-import { DockerClient } from "../../../scripts/systems/docker";
+import { LabDockerClient } from "../../systems/docker";
 import { connectToLabNomad } from "../../systems/clients";
 import type { DiskAndMemoryUsageSample } from "./samples";
 
@@ -17,8 +17,8 @@ const JOB_BY_TASK = { convex: JOBS.convex, postgres: JOBS.postgres, api: JOBS.ap
 const MEMORY_SCRIPT =
   'cat "/sys/fs/cgroup$(sed -n "s/^0:://p" /proc/self/cgroup)/memory.stat" 2>/dev/null || cat /sys/fs/cgroup/memory/memory.stat';
 
-const engine = new DockerClient();
-const engineOf = ({ node }: RunningTask): DockerClient => engine.inside(containerName(node.name));
+const engine = new LabDockerClient();
+const engineOf = ({ node }: RunningTask): LabDockerClient => engine.inside(containerName(node.name));
 
 /** Returns anonymous plus shared memory in bytes, from the text of a cgroup's memory.stat. */
 export function parseMemoryStat(text: string): number {

@@ -4,7 +4,7 @@ import { Argument, Option, type Command } from "commander";
 import { containerAddress } from "../../constructs/names";
 import { Duration } from "../../../contracts/units";
 import type { Environment } from "../../../environments/schema";
-import { DockerClient } from "../../../scripts/systems/docker";
+import { LabDockerClient } from "../../systems/docker";
 import { listLabMachines } from "../../systems/machines";
 import { connectToLabNomad } from "../../systems/clients";
 import { FAULT_ACTIONS, FaultInjector, DEFAULT_PACKET_DELAY, type FaultAction } from "./fault-injector";
@@ -24,7 +24,7 @@ interface BreakCommandDependencies extends CommandIo {
 }
 
 /** Creates a fault injector for the local lab. */
-export function createLabFaultInjector(env: Environment, lab: Lab, engine = new DockerClient()): FaultInjector {
+export function createLabFaultInjector(env: Environment, lab: Lab, engine = new LabDockerClient()): FaultInjector {
   return new FaultInjector({
     env,
     engine,

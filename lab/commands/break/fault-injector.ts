@@ -2,7 +2,8 @@
 import pRetry from "p-retry";
 import { Duration } from "../../../contracts/units";
 import { filterNomadServers, type LabMachineDefinition } from "../../systems/machines";
-import { DockerError, type ContainerNetwork } from "../../../scripts/systems/docker";
+import { DockerError } from "../../../scripts/systems/docker";
+import { type ContainerNetwork } from "../../systems/docker";
 import type { NomadAllocation } from "../../../scripts/systems/nomad/client";
 import { runningTasks, type RunningTask } from "../../../scripts/health/logs-and-exec/tasks";
 import { groupBy } from "../../../scripts/command/collections";

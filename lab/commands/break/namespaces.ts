@@ -1,9 +1,10 @@
 /** Runs scripts in a container's network namespace from a sidecar container, because most images lack iptables. */
-import { DockerError, type ContainerNetwork, type DockerClient } from "../../../scripts/systems/docker";
+import { DockerError } from "../../../scripts/systems/docker";
+import { type ContainerNetwork, type LabDockerClient } from "../../systems/docker";
 import { NETEM_MISSING_EXIT_CODE } from "./network";
 
 export interface NetworkNamespaceRunnerProps {
-  readonly engine: DockerClient;
+  readonly engine: LabDockerClient;
   /** Name of the lab's network. */
   readonly network: string;
   /** Image that provides iptables, ip and tc. The lab uses its node image. */

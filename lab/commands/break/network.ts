@@ -4,7 +4,7 @@
  */
 import type { Duration } from "../../../contracts/units";
 import { CLUSTER_PORTS } from "../../../contracts/services";
-import type { ContainerNetwork } from "../../../scripts/systems/docker";
+import type { ContainerNetwork } from "../../systems/docker";
 
 /** The iptables chain of each fault that filters packets. */
 export const IPTABLES_CHAIN_BY_FAULT = {

@@ -3,7 +3,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { Environment } from "../../../environments/schema";
 import { connect } from "../../../scripts/systems/connect";
 import { createLabFaultInjector } from "../break/command";
-import { DockerClient } from "../../../scripts/systems/docker";
+import { LabDockerClient } from "../../systems/docker";
 import { readSecretValue } from "../../../scripts/systems/secrets";
 import { sendLightTraffic } from "../load/light-traffic";
 import { listLabMachines, publishedPortUrl } from "../../systems/machines";
@@ -26,7 +26,7 @@ export async function createLabOutageOperations(
   env: Environment,
   lab: Lab,
   write: (line: string) => void,
-  engine = new DockerClient(),
+  engine = new LabDockerClient(),
 ): Promise<OutageTestOperations> {
   const machines = listLabMachines(env, lab);
   const nodes = machines.filter(({ role }) => role === "node");

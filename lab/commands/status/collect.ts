@@ -4,7 +4,7 @@ import type { Environment } from "../../../environments/schema";
 import { createPlatformStatusClients } from "../../../scripts/health/status/sources";
 import { observePlatform } from "../../../scripts/health/status/observation";
 import type { ObservedPlatform } from "../../../scripts/health/status/report";
-import { DockerClient, type ContainerState } from "../../../scripts/systems/docker";
+import { LabDockerClient, type ContainerState } from "../../systems/docker";
 import { readStackOutputs } from "../../../scripts/systems/terraform/state-outputs";
 import { ActiveFaults } from "../break/active-faults";
 import { listLabMachines, type LabMachineDefinition } from "../../systems/machines";
@@ -15,7 +15,7 @@ import { readText } from "../../../contracts/text-file";
 
 interface LabStatusCollectorDependencies {
   /** Docker client. @default the local Docker daemon */
-  readonly engine?: DockerClient;
+  readonly engine?: LabDockerClient;
   /** Record of the injected faults. @default .gvfx/lab/broken.json */
   readonly activeFaults?: ActiveFaults;
 }
@@ -27,7 +27,7 @@ interface LabStatusCollectorDependencies {
 export async function collectLabStatus(
   env: Environment,
   lab: Lab,
-  { engine = new DockerClient(), activeFaults = new ActiveFaults() }: LabStatusCollectorDependencies = {},
+  { engine = new LabDockerClient(), activeFaults = new ActiveFaults() }: LabStatusCollectorDependencies = {},
 ): Promise<LabStatus> {
   const isUp = readStackOutputs(env, "lab") !== undefined;
   const machines = listLabMachines(env, lab);
@@ -56,7 +56,7 @@ export async function collectLabStatus(
     : derive(await Promise.all(states.map((state) => checkHealth(engine, state))));
 }
 
-async function checkHealth(engine: DockerClient, state: ContainerState): Promise<ContainerState> {
+async function checkHealth(engine: LabDockerClient, state: ContainerState): Promise<ContainerState> {
   const check = state.labels?.[HEALTH_CHECK_LABEL];
   if (!check) return state;
   const { status } = await engine.call(["exec", state.name, "timeout", "10", "sh", "-c", check]);

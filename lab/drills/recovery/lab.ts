@@ -7,7 +7,7 @@ import { createLabFaultInjector } from "../../commands/break/command";
 import type { FaultRecord } from "../../commands/break/active-faults";
 import { sendLightTraffic } from "../../commands/load/light-traffic";
 import { collectLabStatus } from "../../commands/status/collect";
-import { DockerClient } from "../../../scripts/systems/docker";
+import { LabDockerClient } from "../../systems/docker";
 import { connect } from "../../../scripts/systems/connect";
 import { parseJsonBody, request } from "../../../scripts/systems/http";
 import { listLabMachines, publishedPortUrl } from "../../systems/machines";
@@ -35,7 +35,7 @@ export async function openRecoveryLab(
   lab: Lab,
   { signal, say }: { readonly signal: AbortSignal; readonly say: (line: string) => void },
 ): Promise<{ readonly scene: RecoveryDrillLabOperations; readonly close: () => Promise<void> }> {
-  const engine = new DockerClient();
+  const engine = new LabDockerClient();
   const machines = listLabMachines(env, lab);
   const nodes = machines.filter(({ role }) => role === "node");
   const receiver = publishedPortUrl(

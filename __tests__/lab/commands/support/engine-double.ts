@@ -1,9 +1,10 @@
-import { DockerClient, type ContainerState, type DockerCommandResult } from "../../../../scripts/systems/docker";
+import { type DockerCommandResult } from "../../../../scripts/systems/docker";
+import { LabDockerClient, type ContainerState } from "../../../../lab/systems/docker";
 
 const ok = (output = ""): DockerCommandResult => ({ status: 0, output, stderr: "" });
 
 /** A double of the container engine that keeps containers in memory and records every call. */
-export class EngineDouble extends DockerClient {
+export class EngineDouble extends LabDockerClient {
   readonly calls: string[] = [];
   /** Responses that override the double's own, keyed by the prefix of the call. */
   readonly answers = new Map<string, DockerCommandResult>();
