@@ -15,7 +15,7 @@ import { join } from "node:path";
 import { SOURCE_ROOT } from "../../../environments/source-root";
 
 const SOURCES =
-  "main.ts index.ts synth.ts bindings constructs contracts environments images lab runtime scripts stacks images.lock.json tsconfig.json package.json .npmrc";
+  "main.ts index.ts synth.ts bindings constructs contracts environments images lab migration runtime scripts stacks images.lock.json tsconfig.json package.json .npmrc";
 /** A double of the network: it sends each address in ROUTES to a loopback port, and all others to port 0, which refuses. */
 const NETWORK_DOUBLE = `const { prototype } = require("node:net").Socket, { connect } = prototype;
 prototype.connect = function (...args) {

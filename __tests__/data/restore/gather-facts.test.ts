@@ -58,7 +58,10 @@ test("the wait for a Nomad leader is limited to the duration of an election, and
   });
   expect(leaderless.counted.requested).toBe(10);
   const interrupted = nomad("rpc error: EOF");
-  await expect(inspectJobs(interrupted, AbortSignal.abort())).rejects.toThrow(/abort/i);
+  const interrupt = new AbortController();
+  const inspected = inspectJobs(interrupted, interrupt.signal);
+  interrupt.abort();
+  await expect(inspected).rejects.toThrow(/abort/i);
   expect(interrupted.counted.requested).toBe(1);
 });
 
