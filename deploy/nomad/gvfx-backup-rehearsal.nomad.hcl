@@ -172,9 +172,14 @@ job "gvfx-backup-rehearsal" {
           mkdir "$steps/fetch-began"
           until [ -e "$steps/reporting" ]; do sleep 0.2; done
 
+          await() {
+            timeout "$STEP_SECONDS" sh -c 'until [ -e "$1" ] || [ -e "$2" ]; do sleep 0.05; done' sh "$steps/$1" "$steps/$${2:-$1}"
+          }
+
           bounded() {
             timeout "$STEP_SECONDS" "$@" &
             program=$!
+            pause=0.05
             while kill -0 "$program" 2>/dev/null; do
               if ! room "$data" 2>"$steps/no-room"; then
                 kill "$program" 2>/dev/null
@@ -182,7 +187,8 @@ job "gvfx-backup-rehearsal" {
                 cat "$steps/no-room" >&2
                 return 1
               fi
-              sleep 0.5
+              sleep "$pause"
+              pause=0.5
             done
             wait "$program"
           }
@@ -199,54 +205,16 @@ job "gvfx-backup-rehearsal" {
             age=$((now - began))
           }
 
+          listings=0
           find_newest() {
             base='' run=- stream=''
             timeout 300 restic --no-lock --no-cache snapshots --json --host "$SNAPSHOT_HOST" >"$steps/snapshots" ||
               { [ -s "$errors" ] || echo "no answer within 300 s" >&2; return 1; }
-            awk 'function epoch(text,   year, month, days, zone, offset) {
-            year = substr(text, 1, 4) + 0
-            month = substr(text, 6, 2) + 0
-            if (month < 3) { year -= 1; month += 12 }
-            days = 365 * year + int(year / 4) - int(year / 100) + int(year / 400) + int((153 * (month - 3) + 2) / 5) + substr(text, 9, 2) - 719469
-            zone = substr(text, length(text) - 5)
-            offset = zone ~ /^[-+]/ ? (substr(zone, 1, 1) == "-" ? -1 : 1) * (substr(zone, 2, 2) * 3600 + substr(zone, 5, 2) * 60) : 0
-            match(text, /:[0-9][0-9]:[0-9.]+/)
-            return days * 86400 + substr(text, 12, 2) * 3600 + substr(text, 15, 2) * 60 + substr(text, 18, RLENGTH - 4) - offset
-          }
-          function tag(prefix,   i) {
-            for (i in tags) if (index(tags[i], prefix) == 1) { known++; return substr(tags[i], length(prefix) + 1) }
-            return "-"
-          }
-          {
-            count = split($0, snapshots, /"time":"/)
-            for (n = 2; n <= count; n++) {
-              text = snapshots[n]
-              if (!match(text, /"id":"[0-9a-f]+"/)) continue
-              id = substr(text, RSTART + 6, RLENGTH - 7)
-              if (!match(text, /"tags":\[[^]]*\]/)) continue
-              list = substr(text, RSTART + 9, RLENGTH - 11)
-              total = split(list, tags, /","/)
-              kind = ""
-              for (t in tags) { if (tags[t] == "gvfx") kind = "base"; if (tags[t] == "gvfx-stream") kind = "stream" }
-              if (kind == "") continue
-              known = 1
-              row = tag(kind == "base" ? "run:" : "base:") " " tag("stream:") " " \
-                tag("from:") " " tag("until:") " " tag("started:") " " tag("system:")
-              time = sprintf("%.6f", epoch(substr(text, 1, index(text, "\"") - 1)))
-              order = tag("order:")
-              more = (order == "-" ? time : order) " " tag("verified-local:") " " tag("verified-s3:") " " \
-                tag("fallback:") " " tag("content:")
-              tag("step:")
-              tag("gvfx-recopied")
-              print id, time, kind, row, (known < total ? "pinned" : "-"), more
-            }
-          }
-          ' "$steps/snapshots" | LC_ALL=C sort -k 2,2r >"$steps/table"
-            base=$(awk -v now="$(date +%s)" '$3 == "base" { id = $1; if ($2 <= now + 1) exit } END { print id }' "$steps/table")
-            [ -n "$base" ] || { echo "it holds no base backup" >&2; return 1; }
-            run=$(awk -v base="x$base" '"x" $1 == base { print $4 }' "$steps/table")
-            stream=$(awk -v run="$run" '$3 == "stream" && $4 == run && $11 > order + 0 { order = $11; id = $1 } END { print id }' \
-              "$steps/table")
+            listings=$((listings + 1))
+            mv "$steps/snapshots" "$steps/snapshots-$listings" || return
+            await "choice-$listings" || fail "the report task did not choose a backup"
+            read -r base run stream <"$steps/choice-$listings"
+            [ -n "$base" ] || { run=-; tail -n 1 "$steps/choice-$listings" >&2; return 1; }
           }
 
           is_due() {
@@ -273,13 +241,10 @@ job "gvfx-backup-rehearsal" {
             echo $(($(sed -n 's/.*"total_size":\([0-9]*\).*/\1/p' "$steps/size") / 1048576 + 1))
           }
 
-          extract() {
-            bounded restic --no-lock --no-cache restore --quiet "$1" --target "$restored/raw" &&
-              mv "$restored/raw$2" "$restored/$3" && rm -rf "$restored/raw"
-          }
+          extract() { bounded restic --no-lock --no-cache restore --quiet "$1" --target "$restored$2"; }
 
           fetch() {
-            rm -rf "$restored" && mkdir "$restored" || return
+            rm -rf "$restored" && mkdir -m 711 "$restored" "$restored/volumes" || return
             stream_mib=$(size_mib "$stream") && base_mib=$(size_mib "$base") || return
             needed=$((2 * base_mib + stream_mib + RESERVE_MIB))
             [ "$(free_mib "$data")" -ge "$needed" ] || {
@@ -287,8 +252,8 @@ job "gvfx-backup-rehearsal" {
           Fix: free disk space on the backup node (docs/guides/maintenance.md#disk-space)" >&2
               return 1
             }
-            [ -z "$stream" ] || extract "$stream" /backups/staged stream || return
-            extract "$base" /alloc/data base
+            [ -z "$stream" ] || extract "$stream" /raw/replay || return
+            extract "$base" /raw
           }
 
           [ ! -e "$BACKUP_MOUNT/rehearsal-due" ] ||
@@ -342,16 +307,15 @@ job "gvfx-backup-rehearsal" {
         auth_soft_fail = true
         cpu_hard_limit = true
         dns_servers    = ["$${meta.tailnet_address}"]
-        entrypoint     = ["/bin/bash", "/local/database.sh"]
+        entrypoint     = ["/bin/sh", "/local/database.sh"]
         image          = "postgres@sha256:0000000000000000000000000000000000000000000000000000000000000000"
         init           = true
         ulimit         = [{ "nofile" = "16384" }]
       }
 
       env {
-        CONVEX_DATABASE = "tv_goldviewfx"
-        RESERVE_MIB     = "2048"
-        STEP_SECONDS    = "21600"
+        RESERVE_MIB  = "2048"
+        STEP_SECONDS = "21600"
       }
 
       resources {
@@ -412,9 +376,14 @@ job "gvfx-backup-rehearsal" {
           mkdir "$steps/database-began"
           until [ -e "$steps/reporting" ]; do sleep 0.2; done
 
+          await() {
+            timeout "$STEP_SECONDS" sh -c 'until [ -e "$1" ] || [ -e "$2" ]; do sleep 0.05; done' sh "$steps/$1" "$steps/$${2:-$1}"
+          }
+
           bounded() {
             timeout "$STEP_SECONDS" "$@" &
             program=$!
+            pause=0.05
             while kill -0 "$program" 2>/dev/null; do
               if ! room "$data" 2>"$steps/no-room"; then
                 kill "$program" 2>/dev/null
@@ -422,162 +391,115 @@ job "gvfx-backup-rehearsal" {
                 cat "$steps/no-room" >&2
                 return 1
               fi
-              sleep 0.5
+              sleep "$pause"
+              pause=0.5
             done
             wait "$program"
           }
 
           [ -e "$steps/fetched" ] || exit 0
-          set -o pipefail
-          PGHOST=$(mktemp -d)
-          export PGHOST PGUSER=postgres PGDATA=$restored/pgdata TZ=UTC
-          as_postgres=()
-          [ "$(id -u)" != 0 ] || as_postgres=(gosu postgres)
-          trap '"$${as_postgres[@]}" pg_ctl stop --mode=immediate >/dev/null 2>&1 || true; rm -rf "$PGHOST"; exit 0' EXIT
-
-          field() { tr -d ' \n' <"$restored/$2" | sed -n "s/.*\"$1\":\"*\([^\",}]*\).*/\1/p"; }
-
-          position() { echo $(((16#$${1%/*} << 32) + 16#$${1#*/})); }
-
-          add_stream_wal() {
-            local file name
-            for file in "$restored"/stream/wal/*; do
-              name=$${file##*/}
-              [[ $name != *.partial || -n $(head -c 2 "$file" | tr -d '\000' | od -An) ]] || continue
-              mv -f "$file" "$PGDATA/pg_wal/$${name%.partial}" || return
-            done
-          }
-
-          find_last_commit() {
-            bounded pg_waldump --path "$PGDATA/pg_wal" --rmgr Transaction --timeline "$(field timeline base/manifest.json)" \
-              --start "$(field checkpointLsn base/manifest.json)" --end "$1" |
-              awk -v limit="$(echo "$2" | tr T ' ' | tr -d Z)" '
-                match($0, /desc: COMMIT [0-9-]+ [0-9:.]+/) && substr($0, RSTART + 13, RLENGTH - 13) <= limit {
-                  match($0, /lsn: [0-9A-F\/]+/)
-                  last = substr($0, RSTART + 5, RLENGTH - 5)
-                }
-                END { print last }'
-          }
-
-          recover() {
-            local setting options=''
-            for setting in "$1" "hba_file=$PGHOST/pg_hba.conf" "unix_socket_directories=$PGHOST" listen_addresses= \
-              restore_command=false recovery_target_timeline=current recovery_target_action=promote hot_standby=off \
-              archive_mode=off autovacuum=off fsync=off wal_recycle=off shared_buffers=64MB max_parallel_workers=0; do
-              options+=" -c $setting"
-            done
-            echo "local all all trust" >"$PGHOST/pg_hba.conf"
-            touch "$PGDATA/recovery.signal"
-            chmod 711 "$restored" && chmod 700 "$PGDATA" || return
-            [ "$(id -u)" != 0 ] || chown -R postgres "$PGDATA" "$PGHOST" || return
-            bounded "$${as_postgres[@]}" pg_ctl start --silent --timeout="$STEP_SECONDS" --log="$PGHOST/log" --options="$options" &&
-              bounded sh -c 'until pg_isready --quiet --timeout=0; do [ $? != 2 ] || exit 1; sleep 1; done' && return
-            grep -E 'FATAL|PANIC' "$PGHOST/log" | grep -v 'the database system is' >&2
-            return 1
-          }
-
-          check() {
-            bounded sh "$NOMAD_TASK_DIR/$1.sh" "$${@:2}" 2>&1 | tee "$steps/findings" && return
-            head -n 3 "$steps/findings" | tr '\n' ' ' >&2
-            return 1
-          }
-
-          query() { bounded psql --no-psqlrc --quiet --tuples-only --no-align --dbname="$1" "$${@:2}"; }
-
-          run "the backup is incomplete" mv "$restored/base/postgres" "$PGDATA"
-          version=$(cat "$PGDATA/PG_VERSION") || fail "the backup has no PG_VERSION"
-          [[ $(postgres --version) == *") $version"* ]] ||
-            fail "the newest backup is of Postgres $version, and the job runs $(postgres --version). Fix: take a new base backup"
-          run "Postgres's files differ from their manifest" bounded pg_verifybackup --quiet "$PGDATA"
-
-          target=recovery_target=immediate
-          if [ -d "$restored/stream" ]; then
-            run "the stream has no WAL" add_stream_wal
-            end=$(position "$(field endLsn base/manifest.json)")
-            run "the WAL is missing or corrupt" \
-              find_last_commit "$(field lsn stream/mark.json)" "$(field time stream/mark.json)" >"$steps/commits"
-            step=$(field step stream/mark.json)
-            if [ -n "$step" ] && (($(position "$${step%@*}") > end)); then
-              run "the WAL is missing or corrupt" find_last_commit "$${step%@*}" 9999-12-31 >>"$steps/commits"
-            fi
-            for commit in $(<"$steps/commits"); do
-              if (($(position "$commit") >= end)); then end=$(position "$commit") target=recovery_target_lsn=$commit; fi
-            done
+          if version=$(cat "$restored"/raw/alloc/data/postgres/PG_VERSION 2>/dev/null); then
+            case $(postgres --version) in
+              *") $version"*) ;;
+              *) fail "the newest backup is of Postgres $version, and the job runs $(postgres --version). Fix: take a new base backup" ;;
+            esac
           fi
-          run "Postgres does not start on the restored files" recover "$target"
-          run "tables or indexes did not pass their check" check check-relations --heapallindexed
 
-          run "the databases cannot be listed" query postgres --command="SELECT datname FROM pg_database" >"$steps/databases"
-          : >"$restored/convex.jsonl"
-          if grep -qxF "$CONVEX_DATABASE" "$steps/databases"; then
-            run "Convex's tables cannot be read" query "$CONVEX_DATABASE" --file="$NOMAD_TASK_DIR/convex.sql" >"$restored/convex.jsonl"
-          fi
-          run "the restored Postgres did not stop" "$${as_postgres[@]}" pg_ctl stop --silent --timeout="$STEP_SECONDS"
-          run "pages did not pass their check" check check-pages
-          : >"$steps/recovered"
-          echo "database: recovered to $${target##*=}, and checked"
-          run "the objects were not verified" bounded sh -c 'until [ -e "$0/outcome" ]; do sleep 0.5; done' "$steps"
+          number=1
+          while run "the report task did not answer" await "script-$number" outcome && [ -e "$steps/script-$number" ]; do
+            run "the backup cannot be verified" bounded sh "$steps/script-$number" >"$steps/output"
+            mv "$steps/output" "$steps/output-$number"
+            number=$((number + 1))
+          done
         EOT
       }
 
       template {
-        destination          = "local/check-relations.sh"
+        destination          = "local/find-commits.sh"
         env                  = false
         perms                = "0755"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          #!/bin/sh
           exec 2>&1
-          export PGUSER=postgres
-          export PGOPTIONS='-c statement_timeout=0 -c default_transaction_read_only=off'
-
-          query() { psql --dbname="$1" --no-psqlrc --no-password --quiet --tuples-only --no-align --command "$2" </dev/null; }
-
-          databases=$(query postgres "select "''\''postgresql:///'\'' || regexp_replace(encode(convert_to(datname, '\''UTF8'\''), '\''hex'\''), '\''(?=(..)+$)'\'', '\''%'\'', '\''g'\'')'" from pg_database where datallowconn and datconnlimit <> -2") || exit
-          without_amcheck=$(printf '%s\n' "$databases" | while IFS= read -r database; do
-            query "$database" "select '$database' where not exists (select from pg_extension where extname = 'amcheck')" || exit
-          done) || exit
-
-          status=0
-          pg_amcheck --all --install-missing --no-password "$@" || status=$?
-
-          printf '%s\n' "$without_amcheck" | while IFS= read -r database; do
-            [ -z "$database" ] || query "$database" 'drop extension if exists amcheck' || exit
-          done || exit
-          exit "$status"
+          export TZ=UTC LC_ALL=C
+          { pg_waldump --path "$PGDATA/pg_wal" $WAL_RANGE --rmgr Transaction; echo "status $?"; } |
+            awk 'function sortable(lsn, part) {
+            split(lsn, part, "/")
+            return sprintf("x%8s%s", part[1], substr("00000000" part[2], length(part[2]) + 1))
+          }
+          $1 == "status" { status = $0 }
+          match($0, /desc: COMMIT(_PREPARED [0-9]+:)? [0-9-]+ [0-9:.]+/) {
+            words = split(substr($0, RSTART, RLENGTH), word, " ")
+            time = word[words - 1] "T" word[words] "Z"
+            match($0, /lsn: [0-9A-F\/]+/)
+            lsn = substr($0, RSTART + 5, RLENGTH - 5)
+            commits++
+            if (time > ENVIRON["CLEARLY_LATER"]) ahead = 1
+            before_step = ENVIRON["STEP_LSN"] != "" && sortable(lsn) < sortable(ENVIRON["STEP_LSN"])
+            if (before_step || (time <= ENVIRON["TARGET"] && (following == "" || ahead))) {
+              last = lsn " " time
+              count = commits
+              if (ahead) stepped = 1
+              following = ""
+              ahead = 0
+            } else if (following == "") following = lsn " " time
+          }
+          END {
+            if (last != "") print "last " last "\ncount " count
+            if (following != "") print "next " following
+            if (stepped) print "stepped back"
+            print status
+          }
+          '
         EOT
       }
 
       template {
-        destination          = "local/check-pages.sh"
+        destination          = "local/recover.sh"
         env                  = false
         perms                = "0755"
         change_mode          = "noop"
         error_on_missing_key = true
 
         data = <<-EOT
-          #!/bin/sh
-          exec 2>&1
-          export LC_ALL=C
-          control=$(pg_controldata "$PGDATA") || exit
-          if echo "$control" | grep -q '^Data page checksum version: *0$'; then
-            echo 'the cluster has no data checksums, so its pages were not checked'
-            exit 0
-          fi
-          exec pg_checksums --check --pgdata="$PGDATA" >/dev/null
-        EOT
-      }
+          set -eu
+          fail() { printf '%s\n' "$*" >&2; exit 1; }
 
-      template {
-        destination          = "local/convex.sql"
-        env                  = false
-        perms                = "0644"
-        change_mode          = "noop"
-        error_on_missing_key = true
+          query() {
+            {
+              complaint=$(psql --username=postgres --dbname="$1" --no-psqlrc --quiet --tuples-only --no-align $${3:+"$3"} 2>&1 >&3) ||
+                "$2" "the query of Postgres failed: $(printf '%s\n' "$complaint" | head -n 2 | tr '\n' ' ')"
+            } 3>&1
+          }
 
-        data = <<-EOT
+          print_fingerprint() {
+            query postgres fail <<'GVFX_END_OF_SQL'
+          \set ON_ERROR_STOP on
+          set client_min_messages = warning; set timezone = 'UTC'; set datestyle = 'ISO'; set intervalstyle = 'iso_8601'; set bytea_output = 'hex'; set extra_float_digits = 1; set jit = off;
+          select json_build_object('kind', 'server', 'version', current_setting('server_version'), 'systemIdentifier', (select system_identifier::text from pg_control_system()), 'databases', (select json_agg(datname order by datname) from pg_database where datallowconn and not datistemplate));
+
+          GVFX_END_OF_SQL
+            databases=$(printf '%s\n' '\set ON_ERROR_STOP on
+          select datname = :'\''convex'\'', '\''postgresql:///'\'' || regexp_replace(encode(convert_to(datname, '\''UTF8'\''), '\''hex'\''), '\''(?=(..)+$)'\'', '\''%'\'', '\''g'\'') from pg_database where datallowconn and not datistemplate' | query postgres fail --set=convex="$1")
+            while IFS='|' read -r is_convex database; do
+              query "$database" "$2" <<'GVFX_END_OF_SQL'
+          \set ON_ERROR_STOP on
+          set client_min_messages = warning; set timezone = 'UTC'; set datestyle = 'ISO'; set intervalstyle = 'iso_8601'; set bytea_output = 'hex'; set extra_float_digits = 1; set jit = off;
+          create function pg_temp.gvfx_tables() returns setof json language plpgsql as $function$
+          declare relation record;
+          begin
+            for relation in select n.nspname, c.relname from pg_class c join pg_namespace n on n.oid = c.relnamespace
+              where c.relkind = 'r' and c.relpersistence = 'p' and n.nspname !~ '^pg_' and n.nspname <> 'information_schema' order by 1, 2
+            loop
+              return query execute format($query$select json_build_object('kind', 'table', 'database', current_database(), 'table', %L, 'rows', count(*), 'hash', md5(concat(count(*), ':', coalesce(sum(('x' || left(gvfx_md5.gvfx_md5, 16))::bit(64)::bigint::numeric), 0), ':', coalesce(sum(('x' || right(gvfx_md5.gvfx_md5, 16))::bit(64)::bigint::numeric), 0)))) from %I.%I as gvfx_row, md5(row(gvfx_row.*)::text) as gvfx_md5$query$, relation.nspname || '.' || relation.relname, relation.nspname, relation.relname);
+            end loop;
+          end $function$;
+          select pg_temp.gvfx_tables();
+
+          GVFX_END_OF_SQL
+              [ "$is_convex" = f ] || query "$database" "$2" <<'GVFX_END_OF_SQL'
           \set ON_ERROR_STOP on
           set client_min_messages = warning; set timezone = 'UTC'; set datestyle = 'ISO'; set intervalstyle = 'iso_8601'; set bytea_output = 'hex'; set extra_float_digits = 1; set jit = off;
           create function pg_temp.gvfx_convex() returns setof json language plpgsql as $function$
@@ -612,6 +534,95 @@ job "gvfx-backup-rehearsal" {
             end if;
           end $function$;
           select pg_temp.gvfx_convex();
+
+          GVFX_END_OF_SQL
+            done <<GVFX_END_OF_DATABASES
+          $databases
+          GVFX_END_OF_DATABASES
+          }
+          work=$(mktemp -d)
+          server=
+          trap '[ -z "$server" ] || { kill -QUIT "$server" && wait "$server"; } 2>/dev/null || true; rm -rf "$work"' EXIT
+          trap 'exit 143' TERM
+
+          refused() {
+            echo "refused $1: $(grep -E 'FATAL|PANIC' "$work/log" | grep -v 'the database system is' | tail -n 2 | tr '\n' ' ')"
+            exit 0
+          }
+
+          print_findings() {
+            [ -s "$work/findings" ] || echo "ended without a result" >"$work/findings"
+            awk -v program="$1" 'NR > 2000 { printf "\ncorrupt %s: further findings are omitted", program; exit }
+              /^ / || /^DETAIL|^HINT/ { $1 = $1; printf " %s", $0; next }
+              { sub("^" program ": ", ""); printf "\ncorrupt %s: %s", program, $0 } END { print "" }' "$work/findings"
+          }
+          unreadable() { printf 'unreadable %s\n' "$1"; }
+
+          [ ! -e "$PGDATA/standby.signal" ] || {
+            echo "refused the backup has a standby.signal, so Postgres would wait for more WAL"
+            exit 0
+          }
+          touch "$PGDATA/recovery.signal"
+          export PGHOST="$work"
+          echo "local all all trust" >"$work/pg_hba.conf"
+          [ "$(id -u)" != 0 ] || chown -R postgres "$work"
+          docker-entrypoint.sh postgres -c hba_file="$work/pg_hba.conf" -c unix_socket_directories="$work" -c listen_addresses= \
+            $SERVER_OPTIONS >"$work/log" 2>&1 &
+          server=$!
+
+          began=$(date +%s)
+          until psql --username=postgres --dbname=postgres --no-psqlrc --quiet --command 'select 1' >/dev/null 2>&1; do
+            kill -0 "$server" 2>/dev/null || { server=; refused "Postgres does not start on the restored files"; }
+            waited=$(($(date +%s) - began))
+            [ "$waited" -lt "$RECOVERY_SECONDS" ] ||
+              fail "Postgres did not finish its recovery within $RECOVERY_SECONDS s: $(tail -n 2 "$work/log" | tr '\n' ' ')"
+            if [ "$waited" -lt 10 ]; then sleep 0.3; else sleep 1; fi
+          done
+
+          sh -c '#!/bin/sh
+          exec 2>&1
+          export PGUSER=postgres
+          export PGOPTIONS='\''-c statement_timeout=0 -c default_transaction_read_only=off'\''
+
+          query() { psql --dbname="$1" --no-psqlrc --no-password --quiet --tuples-only --no-align --command "$2" </dev/null; }
+
+          databases=$(query postgres "select "'\'''\''\'\'''\''postgresql:///'\''\'\'''\'' || regexp_replace(encode(convert_to(datname, '\''\'\'''\''UTF8'\''\'\'''\''), '\''\'\'''\''hex'\''\'\'''\''), '\''\'\'''\''(?=(..)+$)'\''\'\'''\'', '\''\'\'''\''%'\''\'\'''\'', '\''\'\'''\''g'\''\'\'''\'')'\''" from pg_database where datallowconn and datconnlimit <> -2") || exit
+          without_amcheck=$(printf '\''%s\n'\'' "$databases" | while IFS= read -r database; do
+            query "$database" "select '\''$database'\'' where not exists (select from pg_extension where extname = '\''amcheck'\'')" || exit
+          done) || exit
+
+          status=0
+          pg_amcheck --all --install-missing --no-password "$@" || status=$?
+
+          printf '\''%s\n'\'' "$without_amcheck" | while IFS= read -r database; do
+            [ -z "$database" ] || query "$database" '\''drop extension if exists amcheck'\'' || exit
+          done || exit
+          exit "$status"
+          ' sh $AMCHECK_OPTIONS >"$work/findings" 2>&1 &
+          checking=$!
+          print_fingerprint "$CONVEX_DATABASE" unreadable
+          wait "$checking" || print_findings pg_amcheck
+
+          kill -INT "$server" 2>/dev/null || true
+          status=0
+          wait "$server" || status=$?
+          server=
+          [ "$status" = 0 ] || refused "the restored Postgres did not stop cleanly"
+
+          if sh -c '#!/bin/sh
+          exec 2>&1
+          export LC_ALL=C
+          control=$(pg_controldata "$PGDATA") || exit
+          if echo "$control" | grep -q '\''^Data page checksum version: *0$'\''; then
+            echo '\''the cluster has no data checksums, so its pages were not checked'\''
+            exit 0
+          fi
+          exec pg_checksums --check --pgdata="$PGDATA" >/dev/null
+          ' >"$work/findings" 2>&1; then
+            sed 's/^/note /' "$work/findings"
+          else
+            print_findings pg_checksums
+          fi
         EOT
       }
     }
@@ -628,7 +639,7 @@ job "gvfx-backup-rehearsal" {
       }
 
       config {
-        args           = ["/local/backup.mjs", "rehearsal", "/local/settings.json"]
+        args           = ["/local/rehearsal.mjs", "/local/settings.json"]
         auth_soft_fail = true
         command        = "bun"
         cpu_hard_limit = true
@@ -662,8 +673,8 @@ job "gvfx-backup-rehearsal" {
       }
 
       template {
-        destination          = "local/backup.mjs"
-        data                 = try(file("runtime/backup.mjs"), "")
+        destination          = "local/rehearsal.mjs"
+        data                 = try(file("runtime/rehearsal.mjs"), "")
         env                  = false
         perms                = "0644"
         change_mode          = "noop"
@@ -684,8 +695,10 @@ job "gvfx-backup-rehearsal" {
                 "secret": "ALERT_URL"
               }
             },
+            "convexDatabase": "tv_goldviewfx",
             "environment": "production",
             "namespace": "gvfx",
+            "recoverySeconds": 21600,
             "volume": "/backups"
           }
         EOT
@@ -742,7 +755,7 @@ job "gvfx-backup-rehearsal" {
 
   # This file parses without its programs, but Nomad then refuses to run it.
   dynamic "constraint" {
-    for_each = [for path in ["runtime/backup.mjs"] : path if !fileexists(path)]
+    for_each = [for path in ["runtime/rehearsal.mjs"] : path if !fileexists(path)]
 
     content {
       operator = "${constraint.value} is missing. Fix: run gvfx render, and run Nomad in the same folder"

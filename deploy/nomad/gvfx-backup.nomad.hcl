@@ -234,7 +234,7 @@ job "gvfx-backup" {
             echo "startedAt=$started"
             echo "finishedAt=$finished"
             echo "files=$(find "$folder" -type f | wc -l)"
-            echo "bytes=$(find "$folder" -type f -printf '%s\n' | awk '{ sum += $1 } END { printf "%.0f", sum }')"
+            echo "bytes=$(find "$folder" -type f -exec stat -c %s {} + | awk '{ sum += $1 } END { printf "%.0f", sum }')"
             echo "manifestSha256=$(sha256sum "$folder/backup_manifest" | cut -d ' ' -f 1)"
             echo "image=$${POSTGRES_IMAGE:-}"
             echo "collation=$(getconf GNU_LIBC_VERSION 2>/dev/null || echo musl)"

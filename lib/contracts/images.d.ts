@@ -21,7 +21,7 @@ export declare const APP_IMAGE_ROLES: readonly ["backend", "frontend", "rlServic
 export type AppImageRole = (typeof APP_IMAGE_ROLES)[number];
 export declare const IMAGE_ROLES: readonly ["backend", "frontend", "rlService", "convex", "postgres", "minio", "minioClient", "haproxy", "restic", "runtime", ...("postgresExporter" | "prometheus")[]];
 export type ImageRole = (typeof IMAGE_ROLES)[number];
-/** The role of the image of a block in `services`. See service-images.ts. */
+/** The role of the image of a block in `services`. See environments/service-images.ts. */
 export type ServiceImageRole = `svc-${string}`;
 export type LockRole = ImageRole | ServiceImageRole;
 export interface LockedImage {
@@ -108,4 +108,6 @@ export declare function nodePlatform({ versions, }: {
         };
     };
 }): string;
+/** Matches `repository[:tag][@digest]`, and captures the three parts. */
+export declare const IMAGE_NAME_PATTERN: RegExp;
 export {};

@@ -4,7 +4,3 @@
  * reads the manifest (scripts/systems/terraform/manifest.ts).
  */
 export declare const STACK_IDS: readonly ["foundation", "data-plane", "app", "cutover"];
-/** The platform's stacks, after the stack that creates the machines of a local test cluster (lab). */
-export declare const RESERVED_STACK_IDS: readonly string[];
-/** Returns whether the project's main.ts declares a stack, rather than the platform. */
-export declare function isOwnStack(stack: string): boolean;

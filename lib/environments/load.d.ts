@@ -7,6 +7,12 @@ import { type Environment, type EnvironmentFile, type EnvironmentInput } from ".
  * default.
  */
 export declare const production: EnvironmentFile;
+/** The environments that a sandbox registers. */
+export interface SandboxEnvironments {
+    readonly listed: Readonly<Record<string, EnvironmentFile>>;
+    /** Environments that can be selected but are not listed. Their `name` may differ from their key. */
+    readonly variants: Readonly<Record<string, EnvironmentFile>>;
+}
 export { DEFAULT_ENVIRONMENT };
 /** Returns the Terraform backends of all registered environments except the named one. */
 export declare function otherEnvironmentsTerraformBackends(name: string): EnvironmentInput["backend"][];
@@ -40,7 +46,7 @@ export declare function requireUnusedEnvironmentName(name: string): void;
  */
 export declare function validateLocalEnvironmentFile(name: string, content: unknown, parse?: EnvironmentParser): Environment;
 /**
- * Throws if an environment names a machine, the Consul keys or a tailnet tag of another environment. Labs and the
+ * Throws if an environment names a machine, the Consul keys or a tailnet tag of another environment. Sandboxes and the
  * shipped examples have no real machines.
  * @param purpose "load" accepts a machine of which neither is the evident owner, so that both can still halt trading
  * @param file the environment's file, unless it is a registered one

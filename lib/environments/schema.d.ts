@@ -2,6 +2,9 @@
 /** Schema of an environment, which holds every setting that an operator controls. */
 import * as z from "zod";
 import type { defaultsFor } from "./schema/defaults";
+/** The schemas of the sections that add-ons define. An add-on declares its own by merging into this interface. */
+export interface AddOnSections {
+}
 export declare const environmentSchema: z.ZodObject<{
     name: z.ZodString;
     protect: z.ZodBoolean;
@@ -575,60 +578,6 @@ export declare const environmentSchema: z.ZodObject<{
             }, z.core.$strict>;
         }, z.core.$strict>;
     }, z.core.$strict>;
-    lab: z.ZodOptional<z.ZodObject<{
-        network: z.ZodObject<{
-            name: z.ZodString;
-            subnet: z.ZodCIDRv4;
-        }, z.core.$strict>;
-        images: z.ZodObject<{
-            node: z.ZodString;
-            legacy: z.ZodString;
-            exchange: z.ZodString;
-            consul: z.ZodString;
-            openbao: z.ZodString;
-            registry: z.ZodString;
-        }, z.core.$strict>;
-        tailnet: z.ZodOptional<z.ZodObject<{
-            control: z.ZodString;
-            member: z.ZodString;
-            operator: z.ZodIPv4;
-            guest: z.ZodIPv4;
-            exit: z.ZodIPv4;
-        }, z.core.$strict>>;
-        existing: z.ZodOptional<z.ZodObject<{
-            client: z.ZodIPv4;
-            releases: z.ZodIPv4;
-        }, z.core.$strict>>;
-        sources: z.ZodObject<{
-            prometheus: z.ZodPrefault<z.ZodString>;
-            postgresExporter: z.ZodPrefault<z.ZodString>;
-            runtime: z.ZodPrefault<z.ZodString>;
-            backend: z.ZodString;
-            convex: z.ZodString;
-            frontend: z.ZodString;
-            haproxy: z.ZodString;
-            minio: z.ZodString;
-            minioClient: z.ZodString;
-            postgres: z.ZodString;
-            restic: z.ZodString;
-            rlService: z.ZodString;
-        }, z.core.$strict>;
-        exchange: z.ZodObject<{
-            tailnetAddress: z.ZodIPv4;
-            port: z.ZodPipe<z.ZodNumber, z.ZodTransform<import("../contracts/units").Port, number>>;
-            alertsPort: z.ZodPipe<z.ZodNumber, z.ZodTransform<import("../contracts/units").Port, number>>;
-            publicAddress: z.ZodOptional<z.ZodIPv4>;
-        }, z.core.$strict>;
-        device: z.ZodObject<{
-            tailnetAddress: z.ZodIPv4;
-        }, z.core.$strict>;
-        legacySshPort: z.ZodOptional<z.ZodPipe<z.ZodNumber, z.ZodTransform<import("../contracts/units").Port, number>>>;
-        published: z.ZodArray<z.ZodObject<{
-            machine: z.ZodString;
-            port: z.ZodPipe<z.ZodNumber, z.ZodTransform<import("../contracts/units").Port, number>>;
-            on: z.ZodPipe<z.ZodNumber, z.ZodTransform<import("../contracts/units").Port, number>>;
-        }, z.core.$strict>>;
-    }, z.core.$strict>>;
 }, z.core.$strict>;
 /** A validated environment, with durations, sizes and ports parsed into Duration, Size and Port. */
 export type Environment = z.output<typeof environmentSchema>;
@@ -641,8 +590,6 @@ type OptionalIn<T, Defaults> = T extends readonly (infer Item)[] ? OptionalIn<It
 } & {
     [K in keyof T & keyof Defaults]?: OptionalIn<T[K], Defaults[K]>;
 } : T;
-/** The `lab` section of an environment. */
-export type Lab = NonNullable<Environment["lab"]>;
 export type AppNode = Environment["nodes"][number];
 /** Returns the app node that is not the data node. It stores the backups and the metrics. */
 export declare function getBackupNode({ nodes, dataPlane }: Pick<Environment, "nodes" | "dataPlane">): AppNode;

@@ -105,7 +105,7 @@ export async function pinMissingImages(env: Environment, openRegistry: RegistryC
         `For another tag: ${gvfx} images resolve ROLE=TAG`,
         ...(failed.some((role) => role.startsWith("svc-"))
           ? [
-              `For a service: ${sandbox ? `${gvfx} ${sandbox.name} up copies its image to the ${sandbox.name}` : "correct the image of its block"}`,
+              `For a service: ${sandbox ? `npm run ${sandbox.name} copies its image to the ${sandbox.name}` : "correct the image of its block"}`,
             ]
           : []),
       ].join("\n"),
