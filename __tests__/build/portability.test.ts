@@ -2,6 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync, readdirSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
+import { listCliSources } from "../support/cli-sources";
 
 const ROOT = resolve(__dirname, "../..");
 const READS_LINUX_PATH = /\b(readFile|readdir|readlink|open|stat|mkdtemp)(Sync)?\(\s*["`]\/(proc|sys|dev\/shm)\b/;
@@ -17,9 +18,6 @@ const ALLOWED = [
   "scripts/systems/legacy/worker-guard.ts",
 ];
 
-/** The folders of lab/ whose code runs on the host. */
-const LAB_TOOLS = ["bench", "commands", "conformance", "dataset", "docs", "drills", "systems"].map((it) => `lab/${it}`);
-
 const filesIn = (folder: string): string[] =>
   readdirSync(join(ROOT, folder), { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
@@ -27,7 +25,7 @@ const filesIn = (folder: string): string[] =>
 
 test("neither the CLI nor a unit test reads /proc, /sys or /dev/shm, which macOS lacks, except for the allowlisted files", () => {
   const quick = filesIn("__tests__").filter((file) => /(?<!\.programs|\.e2e)\.test\.ts$/.test(file));
-  const readers = [...quick, ...["scripts", "migration", ...LAB_TOOLS].flatMap(filesIn)].filter((file) =>
+  const readers = [...quick, ...listCliSources()].filter((file) =>
     READS_LINUX_PATH.test(readFileSync(join(ROOT, file), "utf8")),
   );
   expect(readers.sort()).toEqual(ALLOWED);

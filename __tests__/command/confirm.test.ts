@@ -1,8 +1,8 @@
 /** There is one way to confirm, and its answer without a terminal is no. */
-import { readdirSync, readFileSync } from "node:fs";
-import { join } from "node:path";
+import { readFileSync } from "node:fs";
 import { confirm, findMissingConfirmation, findPrompt } from "../../scripts/command/confirm";
 import { UserError } from "../../scripts/command/errors";
+import { listCliSources } from "../support/cli-sources";
 
 const QUESTION = { question: "Erase it?", refusal: "Nothing was erased", flag: "--accept-erasure" };
 
@@ -48,22 +48,21 @@ test("--confirm must name the environment", () => {
 /** Source patterns of a module that has its own prompt, or bypasses the modes after a command. */
 const OWN_MECHANISM = /\[y\/n\]|\(y\/n\)|\bpromptLine\b|\.question\(|@inquirer\/|stdin\.isTTY|"postAction"/i;
 const EXEMPT = {
-  "command/confirm.ts": "the mechanism",
-  "command/modes.ts": "adds the hooks",
-  "command/terminal.ts": "reads a line for confirm.ts",
-  "health/logs-and-exec/command.ts": "attaches the terminal to a remote command",
-  "keys/kit/command.ts": "prompts for a passphrase",
-  "keys/secrets/value-source.ts": "prompts for a secret",
-  "lab/exec.ts": "attaches the terminal to a container",
-  "systems/ssh-approval.ts": "shows Tailscale's approval URL",
+  "lab/commands/logs-and-exec.ts": "attaches the terminal to a container",
+  "scripts/command/confirm.ts": "the mechanism",
+  "scripts/command/modes.ts": "adds the hooks",
+  "scripts/command/terminal.ts": "reads a line for confirm.ts",
+  "scripts/health/logs-and-exec/command.ts": "attaches the terminal to a remote command",
+  "scripts/keys/kit/command.ts": "prompts for a passphrase",
+  "scripts/keys/secrets/value-source.ts": "prompts for a secret",
+  "scripts/systems/ssh-approval.ts": "shows Tailscale's approval URL",
 };
 
 test("no other module asks yes or no, tests for a terminal to ask at, or adds a hook that a dry run would not guard", () => {
-  const root = join(__dirname, "../../scripts");
-  const offenders = readdirSync(root, { recursive: true, encoding: "utf8" }).filter(
-    (file) => /\.(ts|mjs|cjs)$/.test(file) && OWN_MECHANISM.test(readFileSync(join(root, file), "utf8")),
+  const offenders = listCliSources().filter(
+    (file) => /\.(ts|mjs|cjs)$/.test(file) && OWN_MECHANISM.test(readFileSync(file, "utf8")),
   );
-  expect(offenders.sort()).toEqual(Object.keys(EXEMPT));
+  expect(offenders).toEqual(Object.keys(EXEMPT));
 });
 
 test.each([

@@ -222,7 +222,7 @@ describe("settings from the environment", () => {
     [
       "a lab's file elsewhere",
       { clusterSnapshots: { consul: { permitted: true }, vault: { permitted: true, ca: { file: "x.pem" } } } },
-      /ca\.file: is allowed only in a lab/,
+      /ca\.file: is not allowed for real machines/,
     ],
     [
       "a refusal without a reason",

@@ -102,7 +102,8 @@ describe("on a double of the cluster", () => {
       secrets: () => store,
       readAllocation: async () => ({
         isComplete: true,
-        pages: cluster.pages.map((id) => ({ id, severity: "warning", summary: "" })),
+        silences: [],
+        pages: cluster.pages.map((id) => ({ id, severity: "warning", summary: "", conditions: {} })),
       }),
     }) as unknown as Connection;
 

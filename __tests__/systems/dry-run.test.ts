@@ -22,6 +22,7 @@ import { run } from "../../scripts/systems/run";
 import { runInteractive, runScript, type SshTarget } from "../../scripts/systems/ssh";
 import { streamBetweenNodes } from "../../scripts/systems/ssh-stream";
 import { startDouble, type Double } from "../health/doctor/doubles/server";
+import { listCliSources } from "../support/cli-sources";
 
 let server: Double;
 let folder: string;
@@ -111,16 +112,16 @@ test("neither a claim's guard nor its absence lifts a dry run, which ends with i
 describe("modules that start a process or open a connection", () => {
   /** Modules that need no guard, because their only calls are fixed and change nothing. */
   const READ_ONLY: Readonly<Record<string, string>> = {
-    "build/project-stacks.ts": "synthesizes into a temporary folder",
-    "deploy/images/revision.ts": "reads a checkout's commit and status",
-    "deploy/init/tailnet.ts": "reads Tailscale's status",
-    "deploy/preview/prerequisites.ts": "reads the versions of programs",
-    "lab/prerequisites.ts": "tests whether a local port is free",
-    "procedure/process-identity.ts": "reads the start time of a process",
-    "systems/certificate.ts": "reads a server's certificate",
-    "systems/docker-context.ts": "reads Docker's context",
-    "systems/lab/credentials.ts": "reads the API key of the lab's headscale",
-    "trading/emergency/save.ts": "prints the help of a file that replaceFile has written",
+    "lab/commands/prerequisites.ts": "tests whether a local port is free",
+    "lab/systems/credentials.ts": "reads the API key of the lab's headscale",
+    "lab/systems/docker-context.ts": "reads Docker's context",
+    "scripts/deploy/images/revision.ts": "reads a checkout's commit and status",
+    "scripts/deploy/init/tailnet.ts": "reads Tailscale's status",
+    "scripts/deploy/preview/prerequisites.ts": "reads the versions of programs",
+    "scripts/deploy/render/project-stacks.ts": "synthesizes into a temporary folder",
+    "scripts/procedure/process-identity.ts": "reads the start time of a process",
+    "scripts/systems/certificate.ts": "reads a server's certificate",
+    "scripts/trading/emergency/save.ts": "prints the help of a file that replaceFile has written",
   };
   const reachesOut = (source: string): boolean =>
     /\bnew WebSocket\b/.test(source) ||
@@ -133,15 +134,11 @@ describe("modules that start a process or open a connection", () => {
     reachesOut(source) && !/\b(refuseInDryRun|runGuardedWrite)\(/.test(source);
 
   test("each checks the write guard, or is listed as read-only", () => {
-    const root = resolve(__dirname, "../../scripts");
-    const unguarded = readdirSync(root, { recursive: true, encoding: "utf8" }).filter(
+    const unguarded = listCliSources().filter(
       // The benchmarks are programs of their own, without a dry run.
-      (path) =>
-        path.endsWith(".ts") &&
-        !path.startsWith("build/bench/") &&
-        bypassesGuard(readFileSync(join(root, path), "utf8")),
+      (path) => path.endsWith(".ts") && !path.startsWith("lab/bench/") && bypassesGuard(readFileSync(path, "utf8")),
     );
-    expect(unguarded.sort()).toEqual(Object.keys(READ_ONLY));
+    expect(unguarded).toEqual(Object.keys(READ_ONLY));
   });
 
   test.each([

@@ -147,9 +147,7 @@ export async function readOpenAlertsAndSilences(
   const guardians = await locateAllocations(connection, JOBS.guardian, { signal });
   if (guardians.length === 0) throw new Error(`${JOBS.guardian} is not running. Fix: ${gvfx} deploy cutover`);
   const requests = guardians.map((guardian) => connection.readAllocation(guardian, OPEN_PAGES_HTTP_PATH, signal));
-  const response = await Promise.any(requests).catch(({ errors: [cause] }: AggregateError) => {
-    throw cause;
-  });
+  const response = await Promise.any(requests).catch(({ errors: [cause] }: AggregateError) => Promise.reject(cause));
   const report = pageReportSchema.parse(response);
   if (!report.isComplete)
     throw new Error(
