@@ -1,7 +1,7 @@
 /** Tests that every client refuses to write in a dry run, and that no module can reach a system around the clients. */
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { join } from "node:path";
 import { port } from "../../contracts/units";
 import {
   allowInDryRun,

@@ -3,7 +3,7 @@ import { quoteIfNeeded } from "../../contracts/shell";
 import { silentProgress, type ProgressStep } from "../../scripts/command/progress";
 import { readZipMemberContents } from "./contents";
 import { MultisetDigest } from "./digest";
-import { fingerprintId, Fingerprints } from "./fingerprints";
+import { DocumentIdHash, DocumentIdHashTable } from "./id-table";
 import { forEachLine } from "./lines";
 import { STORAGE_TABLE } from "./members";
 import { openSnapshot, type OpenedSnapshot } from "./open";
@@ -14,6 +14,11 @@ import { SnapshotError, type DiffKind, type SnapshotProgressOptions, type TableD
 export interface DiffOptions extends SnapshotProgressOptions {
   /** Maximum number of differing documents listed per table. @default 10 */
   readonly samples?: number;
+  /**
+   * Maximum size of the id hash table, for tests. Fewer slots need more passes over the data.
+   * @default as many as fit in 64 MiB
+   */
+  readonly mostSlots?: number;
 }
 
 /**
@@ -39,7 +44,7 @@ export async function diffSnapshots(a: string, b: string, options: DiffOptions =
 async function compareSnapshots(
   first: OpenedSnapshot,
   second: OpenedSnapshot,
-  { progress = silentProgress, signal, samples = 10 }: DiffOptions,
+  { progress = silentProgress, signal, samples = 10, mostSlots }: DiffOptions,
 ): Promise<TableDiff[]> {
   const tables = [
     ...new Set([...first.tables(), ...second.tables(), ...(first.hasFiles || second.hasFiles ? [STORAGE_TABLE] : [])]),
@@ -51,7 +56,7 @@ async function compareSnapshots(
   try {
     const diffs: TableDiff[] = [];
     for (const table of tables)
-      diffs.push(await new TableDiffer(first, second, table, { step, signal, samples }).run());
+      diffs.push(await new TableDiffer(first, second, table, { step, signal, samples, mostSlots }).run());
     const different = diffs.filter(({ added, removed, changed }) => added + removed + changed > 0).length;
     step.done(different === 0 ? `${diffs.length} tables, all equal` : `${different} of ${diffs.length} tables differ`);
     return diffs;
@@ -65,17 +70,18 @@ interface TableDifferOptions {
   readonly step: ProgressStep;
   readonly signal: AbortSignal | undefined;
   readonly samples: number;
+  readonly mostSlots: number | undefined;
 }
 
-/** The fingerprints of a document's id and of its whole content. */
-interface DocumentFingerprints {
-  readonly id: bigint;
-  readonly content: bigint;
-}
-
-/** Diffs one table of two snapshots, by the fingerprints of their documents. */
+/**
+ * Diffs one table of two snapshots. Stores the first snapshot's ids and document hashes in a hash table, and flags each
+ * id that the second snapshot also has. Unflagged ids are removed documents.
+ */
 class TableDiffer {
   private readonly samples: { id: string; kind: DiffKind }[] = [];
+  private added = 0;
+  private removed = 0;
+  private changed = 0;
 
   constructor(
     private readonly first: OpenedSnapshot,
@@ -85,67 +91,79 @@ class TableDiffer {
   ) {}
 
   async run(): Promise<TableDiff> {
-    const { first, second, table, samples } = this;
-    const [firstIds, firstContents, secondIds] = [new Fingerprints(), new Fingerprints(), new Fingerprints()];
-    const before = await this.forEachDocument(first, ({ id, content }) => {
-      firstIds.add(id);
-      firstContents.add(content);
-    });
-    await this.requireUniqueIds(first, firstIds);
-
-    let [added, changed] = [0, 0];
-    const after = await this.forEachDocument(second, ({ id, content }, readId) => {
-      secondIds.add(id);
-      if (firstContents.has(content)) return;
-      const isChanged = firstIds.has(id);
-      if (isChanged) changed++;
-      else added++;
-      this.recordSample(readId, isChanged ? "changed" : "added");
-    });
-    await this.requireUniqueIds(second, secondIds);
-
-    const removed = before.documents - (after.documents - added);
-    // Only the first snapshot has the ids of removed documents, so read it again to collect samples.
-    if (removed > 0 && samples.length < this.options.samples)
-      await this.forEachDocument(first, ({ id }, readId) => {
-        if (!secondIds.has(id)) this.recordSample(readId, "removed");
-      });
-    // Fingerprints have only 64 bits, so the tables' SHA-256 digests have the last word on equality.
-    if (added + removed + changed === 0 && before.digest !== after.digest)
-      throw new SnapshotError(second.path, {
+    const ids = new DocumentIdHashTable({ values: true, mostSlots: this.options.mostSlots });
+    const digests = [new MultisetDigest(), new MultisetDigest()] as const;
+    await this.comparePartition(ids, digests);
+    // Ids that do not fit in memory are compared in further passes over the table. Skip those passes if the first one
+    // found equal digests for the whole table.
+    const isEqual = digests[0].hex() === digests[1].hex();
+    if (!isEqual) while (ids.nextPartition()) await this.comparePartition(ids, undefined);
+    const { table, added, removed, changed, samples } = this;
+    // Throw if the SHA-256 digests of the two tables differ but no differing document was found. That can happen
+    // because documents are compared by hashes truncated to 64 bits.
+    if (added + removed + changed === 0 && !isEqual)
+      throw new SnapshotError(this.second.path, {
         place: table,
         what: "its documents differ from those of the other snapshot, but the difference could not be located",
-        fix: `Validate both snapshots first: gvfx data validate ${first.path}; gvfx data validate ${second.path}`,
+        fix: `Validate both snapshots first: gvfx data validate ${this.first.path}; gvfx data validate ${this.second.path}`,
       });
     return { table, added, removed, changed, samples };
   }
 
-  private async requireUniqueIds(snapshot: OpenedSnapshot, ids: Fingerprints): Promise<void> {
-    const [repeated] = ids.repetitions();
-    if (repeated === undefined) return;
-    await this.forEachDocument(snapshot, ({ id }, readId) => {
-      if (id === repeated)
-        throw new SnapshotError(snapshot.path, {
-          place: this.table,
-          what: `the _id ${readId()} is duplicated`,
-          fix: `Validate it first: gvfx data validate ${quoteIfNeeded(snapshot.path)}`,
-        });
+  private async comparePartition(
+    ids: DocumentIdHashTable,
+    digests: readonly [MultisetDigest, MultisetDigest] | undefined,
+  ): Promise<void> {
+    const hash = digests?.[0] ?? new MultisetDigest();
+    await this.forEachDocument(this.first, hash, (fingerprint, id) => {
+      const seen = ids.add(fingerprint.high, fingerprint.low);
+      if (seen === "again") throw this.duplicateIdError(this.first, id());
+      if (seen === "new") ids.setValue(hash.high, hash.low);
     });
+    const other = digests?.[1] ?? new MultisetDigest();
+    await this.forEachDocument(this.second, other, (fingerprint, id) => {
+      const seen = ids.find(fingerprint.high, fingerprint.low);
+      if (seen === "elsewhere") return;
+      if (seen === "new") {
+        this.added++;
+        this.recordSample(id, "added");
+      } else if (!ids.mark()) throw this.duplicateIdError(this.second, id());
+      else if (!ids.hasValue(other.high, other.low)) {
+        this.changed++;
+        this.recordSample(id, "changed");
+      }
+    });
+    const left = ids.countUnmarked();
+    this.removed += left;
+    // Only the first snapshot has the ids of removed documents, so read it again to collect samples.
+    let wanted = Math.min(left, this.options.samples - this.samples.length);
+    if (wanted <= 0) return;
+    await this.forEachDocument(this.first, new MultisetDigest(), (fingerprint, id) => {
+      if (wanted === 0 || ids.find(fingerprint.high, fingerprint.low) !== "again" || ids.isMarked()) return;
+      this.recordSample(id, "removed");
+      wanted--;
+    });
+  }
+
+  private duplicateIdError({ path }: OpenedSnapshot, id: string): SnapshotError {
+    const fix = `Validate it first: gvfx data validate ${quoteIfNeeded(path)}`;
+    return new SnapshotError(path, { place: this.table, what: `the _id ${id} is duplicated`, fix });
   }
 
   private recordSample(id: () => string, kind: DiffKind): void {
     if (this.samples.length < this.options.samples) this.samples.push({ id: id(), kind });
   }
 
-  /** Calls `onDocument` for each document of the table in `snapshot`, and returns their count and digest. */
+  /** Reads the table from `snapshot`. Adds each document's text to the digest `hash`, then calls `onDocument`. */
   private async forEachDocument(
     snapshot: OpenedSnapshot,
-    onDocument: (fingerprints: DocumentFingerprints, readId: () => string) => void,
-  ): Promise<{ readonly documents: number; readonly digest: string }> {
-    const digest = new MultisetDigest();
+    hash: MultisetDigest,
+    onDocument: (fingerprint: DocumentIdHash, id: () => string) => void,
+  ): Promise<void> {
     const member = snapshot.member(this.table);
-    if (member === undefined) return { documents: 0, digest: digest.hex() };
+    if (member === undefined) return;
     const scanner = new DocumentScanner();
+    const fingerprint = new DocumentIdHash();
     const { step, signal } = this.options;
     const onLine = (buffer: Buffer, start: number, end: number, line: number): void => {
       if (!scanner.scan(buffer, start, end) || scanner.idStart === -1)
@@ -155,17 +173,15 @@ class TableDiffer {
           fix: `To list all problems: gvfx data validate ${quoteIfNeeded(snapshot.path)}`,
         });
       const { idStart, idEnd } = scanner;
-      const readId = (): string => buffer.toString("latin1", idStart, idEnd);
-      const sha256 = digest.add(
+      const id = (): string => buffer.toString("latin1", idStart, idEnd);
+      hash.add(
         this.table === STORAGE_TABLE
           ? this.storedFileIdentity(snapshot, buffer.toString("utf8", start, end))
           : buffer.subarray(start, end),
       );
-      onDocument({ id: fingerprintId(buffer, idStart, idEnd), content: BigInt.asUintN(64, sha256) }, readId);
+      onDocument(fingerprint.compute(buffer, idStart, idEnd), id);
     };
-    const contents = readZipMemberContents(snapshot.archive, member, signal);
-    const documents = await forEachLine(contents, onLine, (bytes) => step.advance(bytes));
-    return { documents, digest: digest.hex() };
+    await forEachLine(readZipMemberContents(snapshot.archive, member, signal), onLine, (bytes) => step.advance(bytes));
   }
 
   /**
@@ -182,7 +198,6 @@ class TableDiffer {
       });
     const member = snapshot.fileMember(row.id);
     return JSON.stringify([
-      row.id,
       row.sha256,
       row.size,
       row.contentType ?? null,

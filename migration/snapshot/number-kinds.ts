@@ -6,11 +6,12 @@
  * floats, but no integral float. If all of a field's floats were integral, only `_creationTime`, which is always a
  * float, reveals the rewrite.
  */
+import { groupBy } from "../../scripts/command/collections";
 
 /** Limit on tracked fields, which bounds memory when field names are themselves data. */
 const MAX_TRACKED_FIELDS = 3_000;
 
-interface FieldIntAndFloatCounts {
+export interface FieldIntAndFloatCounts {
   /** Path of the field, such as "price" or "levels[].size". */
   readonly field: string;
   int64: number;
@@ -25,6 +26,17 @@ interface FieldIntAndFloatCounts {
  */
 export const hasLostFloatDecimalPoints = ({ int64, wholeFloats, brokenFloats }: FieldIntAndFloatCounts): boolean =>
   int64 > 0 && brokenFloats > 0 && wholeFloats === 0;
+
+/** Merges the per-field counts of several checkers. */
+export function mergeIntAndFloatCounts(
+  counts: readonly (readonly FieldIntAndFloatCounts[])[],
+): FieldIntAndFloatCounts[] {
+  return [...groupBy(counts.flat(), ({ field }) => field)].map(([field, parts]) => {
+    const sum = (kind: Exclude<keyof FieldIntAndFloatCounts, "field">): number =>
+      parts.reduce((n, part) => n + part[kind], 0);
+    return { field, int64: sum("int64"), wholeFloats: sum("wholeFloats"), brokenFloats: sum("brokenFloats") };
+  });
+}
 
 export class IntAndFloatCounter {
   private readonly countsByPath = new Map<number, FieldIntAndFloatCounts>();

@@ -53,21 +53,22 @@ async function* readDocuments(
 ): AsyncGenerator<SnapshotDocument> {
   if (member === undefined) return;
   const scanner = new DocumentScanner();
-  let line = 0;
-  for await (const block of splitIntoLineBlocks(readZipMemberContents(archive, member))) {
+  let lines = 0;
+  for await (const block of splitIntoLineBlocks(readZipMemberContents(archive, member), (bytes) =>
+    Buffer.allocUnsafeSlow(bytes),
+  )) {
     const documents: SnapshotDocument[] = [];
-    forEachLineInBlock(block, (start, end) => {
-      line++;
-      const sound = scanner.scan(block, start, end);
+    lines += forEachLineInBlock(block, (start, end, line) => {
+      const sound = scanner.scan(block.buffer, start, end);
       if (!sound || scanner.idStart === -1)
         throw new SnapshotError(archive.path, {
-          place: `${member.name} line ${line}`,
+          place: `${member.name} line ${lines + line}`,
           what: sound ? "the document has no _id" : scanner.problem,
           fix: `gvfx data validate ${archive.path} lists all problems`,
         });
       documents.push({
-        id: block.toString("latin1", scanner.idStart, scanner.idEnd),
-        line: block.subarray(start, end),
+        id: block.buffer.toString("latin1", scanner.idStart, scanner.idEnd),
+        line: block.buffer.subarray(start, end),
       });
     });
     yield* documents;

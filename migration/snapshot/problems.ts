@@ -2,7 +2,7 @@
 import type { SnapshotProblem } from "./types";
 
 /** Problems listed per kind and zip member: enough to show a pattern, and few enough to read. */
-const MAX_LISTED_PROBLEMS_PER_KIND = 10;
+export const MAX_LISTED_PROBLEMS_PER_KIND = 10;
 
 export class ProblemCollector {
   private readonly listed: { -readonly [K in keyof SnapshotProblem]: SnapshotProblem[K] }[] = [];
@@ -17,7 +17,7 @@ export class ProblemCollector {
     const key = `${member}\0${kind}`;
     const known = this.kinds.get(key);
     if (known && known.count >= MAX_LISTED_PROBLEMS_PER_KIND) {
-      known.last.more = (known.last.more ?? 0) + 1;
+      known.last.more = (known.last.more ?? 0) + 1 + (problem.more ?? 0);
       return;
     }
     const entry = { ...problem };

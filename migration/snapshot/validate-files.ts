@@ -2,6 +2,7 @@
 import { createHash } from "node:crypto";
 import pMap from "p-map";
 import type { ArchiveMember } from "./archive";
+import type { LineBlockChecker } from "./checkers";
 import { readZipMemberContents } from "./contents";
 import { MultisetDigest } from "./digest";
 import { forEachLine } from "./lines";
@@ -9,6 +10,7 @@ import { STORAGE_TABLE, STORAGE_DOCUMENTS_PATH, type SnapshotZipMembers } from "
 import { DocumentScanner } from "./scanner";
 import { parseStoredFileRow, type StoredFileRow } from "./storage-row";
 import type { StoredFilesSummary } from "./types";
+import type { DuplicateIdDetector } from "./unique-ids";
 import { validateDocuments } from "./validate-documents";
 import { readMemberOrReportCorruption, type ValidationContext } from "./validation-context";
 
@@ -19,7 +21,11 @@ const EXPORT_AGAIN_FIX = "Export again with files; a stored file that does not m
 export async function validateStoredFiles(
   reading: ValidationContext,
   { storage, files }: SnapshotZipMembers,
-  { required }: { readonly required: boolean },
+  {
+    ids,
+    checkers,
+    required,
+  }: { readonly ids: DuplicateIdDetector; readonly checkers: LineBlockChecker; readonly required: boolean },
 ): Promise<StoredFilesSummary | undefined> {
   const { problems } = reading;
   const report = (place: string, what: string, kind?: string): void =>
@@ -39,7 +45,7 @@ export async function validateStoredFiles(
     report(STORAGE_DOCUMENTS_PATH, `it is missing, although the snapshot contains ${files.size} stored files`);
   else {
     const before = problems.all().length;
-    await validateDocuments(reading, storage);
+    await validateDocuments(reading, storage, ids, checkers);
     const scanner = new DocumentScanner();
     await readMemberOrReportCorruption(reading, storage, () =>
       forEachLine(readZipMemberContents(reading.archive, storage, reading.signal), (buffer, start, end, line) => {

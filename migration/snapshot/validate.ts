@@ -4,11 +4,11 @@ import { createReadStream } from "node:fs";
 import { silentProgress } from "../../scripts/command/progress";
 import { errorMessage } from "../../scripts/command/format";
 import { openArchive, type OpenedZipArchive } from "./archive";
-import { Fingerprints } from "./fingerprints";
+import { createLineBlockChecker } from "./checkers";
 import { classifyZipMembers } from "./members";
 import { ProblemCollector } from "./problems";
 import { SnapshotError, type SnapshotProgressOptions, type SnapshotValidationReport } from "./types";
-import { reportDuplicateIds } from "./unique-ids";
+import { DuplicateIdDetector } from "./unique-ids";
 import { validateStoredFiles } from "./validate-files";
 import { validateDocuments } from "./validate-documents";
 import type { ValidationContext } from "./validation-context";
@@ -54,22 +54,23 @@ async function validateArchive(
   const reading: ValidationContext = {
     archive,
     problems,
-    ids: new Fingerprints(),
     signal,
     acceptMixedNumbers,
     advance: (bytes) => step.advance(bytes),
   };
+  const checkers = createLineBlockChecker([...members.tables.values()].reduce((sum, { bytes }) => sum + bytes, 0));
   try {
+    const ids = new DuplicateIdDetector();
     for (const note of members.notes) await checkZipMemberIntegrity(reading, note);
     await checkTableList(reading, members);
     const tables = [];
     for (const [name, member] of [...members.tables].sort(([a], [b]) => (a < b ? -1 : 1))) {
       await checkSchema(reading, name, members.schemas.get(name));
-      const read = await validateDocuments(reading, member);
+      const read = await validateDocuments(reading, member, ids, checkers);
       if (read) tables.push({ name, documents: read.documents, bytes: member.bytes, digest: read.digest });
     }
-    const files = await validateStoredFiles(reading, members, { required: filesRequired });
-    await reportDuplicateIds(reading, [...members.tables.values(), ...(members.storage ? [members.storage] : [])]);
+    const files = await validateStoredFiles(reading, members, { ids, checkers, required: filesRequired });
+    await ids.reportDuplicates(reading, [...members.tables.values(), ...(members.storage ? [members.storage] : [])]);
     const found = problems.all();
     const count = found.reduce((sum, { more = 0 }) => sum + 1 + more, 0);
     if (count === 0)
@@ -81,6 +82,8 @@ async function validateArchive(
   } catch (error) {
     step.failed(errorMessage(error));
     throw error;
+  } finally {
+    await checkers.close();
   }
 }
 

@@ -1,6 +1,5 @@
 /** State shared by the checks of a snapshot, and a zip member reader that records corruption as a problem. */
 import type { OpenedZipArchive, ArchiveMember } from "./archive";
-import type { Fingerprints } from "./fingerprints";
 import { LineTooLong } from "./lines";
 import type { ProblemCollector } from "./problems";
 import { SnapshotError } from "./types";
@@ -9,8 +8,6 @@ import { SnapshotError } from "./types";
 export interface ValidationContext {
   readonly archive: OpenedZipArchive;
   readonly problems: ProblemCollector;
-  /** The ids of all documents that were read so far. */
-  readonly ids: Fingerprints;
   readonly signal: AbortSignal | undefined;
   readonly acceptMixedNumbers: boolean;
   /** Reports progress, in uncompressed bytes read. */

@@ -1,6 +1,6 @@
 import fc from "../../support/properties";
 import { silentProgress } from "../../../scripts/command/progress";
-import { diffSnapshots } from "../../../migration/snapshot/diff";
+import { diffSnapshots, type DiffOptions } from "../../../migration/snapshot/diff";
 import type { TableDiff } from "../../../migration/snapshot/types";
 import { linesIn, smallDataset, unzip, withLines, zip, type Files } from "./support/zip-files";
 
@@ -17,11 +17,16 @@ const ticks = "set_ticks/documents.jsonl";
 const differing = (diffs: readonly TableDiff[]): TableDiff[] =>
   diffs.filter(({ added, removed, changed }) => added + removed + changed > 0);
 
-test("comparing identical snapshots reads each table once", async () => {
-  let bytes = 0;
-  const step = { ...silentProgress.step(""), advance: (n: number) => void (bytes += n) };
-  const diffs = await diffSnapshots(sound, sound, { progress: { ...silentProgress, step: () => step } });
-  expect(bytes).toBe(2 * diffs.reduce((sum, { table }) => sum + files.get(`${table}/documents.jsonl`)!.length, 0));
+test("comparing identical snapshots reads each table once, even if its ids exceed the id table's memory limit", async () => {
+  const bytesRead = async (options: DiffOptions): Promise<number> => {
+    let bytes = 0;
+    const step = { ...silentProgress.step(""), advance: (n: number) => void (bytes += n) };
+    await diffSnapshots(sound, sound, { ...options, progress: { ...silentProgress, step: () => step } });
+    return bytes;
+  };
+  const once = await bytesRead({});
+  expect(once).toBeGreaterThan(60_000);
+  expect(await bytesRead({ mostSlots: 64 })).toBe(once);
 });
 
 test("a snapshot equals a reordered copy of itself, files included", async () => {
@@ -38,7 +43,7 @@ test("a snapshot equals a reordered copy of itself, files included", async () =>
 });
 
 test(
-  "the diff counts and names exactly the added, removed and changed documents",
+  "the diff counts and names exactly the added, removed and changed documents, also when a memory limit forces several passes",
   async () => {
     const lines = linesIn(files, ticks);
     await fc.assert(
@@ -47,7 +52,8 @@ test(
           selector: ([at]) => at,
           maxLength: 12,
         }),
-        async (edits) => {
+        fc.boolean(),
+        async (edits, manyPasses) => {
           const idOf = (line: string): string => /"_id":"([^"]*)"/.exec(line)![1];
           const fresh = (line: string): string => line.replace(/"_id":"./, '"_id":"z');
           const edited = new Map(edits);
@@ -64,7 +70,9 @@ test(
             }),
           );
           const count = (kind: string): number => edits.filter(([, done]) => done === kind).length;
-          const [diff] = differing(await diffSnapshots(sound, path, { samples: 100 }));
+          const [diff] = differing(
+            await diffSnapshots(sound, path, { samples: 100, ...(manyPasses ? { mostSlots: 64 } : {}) }),
+          );
           if (edits.length === 0) return expect(diff).toBeUndefined();
           expect(diff).toMatchObject({
             table: "set_ticks",
