@@ -161,7 +161,7 @@ function reportTask(env: Environment, lock: ImageLock): TaskSpec {
     ...buildTaskVaultSettings(env, JOBS.backupRehearsal),
     name: "report",
     ...REPORT_TASK_LIFECYCLE,
-    // Reserve less CPU and memory for the `report` task than for the restore tasks. It only compares lists, and Nomad
+    // Reserve less CPU and memory for the `report` task than for the restore tasks. It mostly waits for them, and Nomad
     // adds up the reservations of all tasks.
     resources: { ...MEMORY, cpuMhz: Math.ceil(env.dataPlane.backup.rehearsalCpuMhz / 2), memory: Size.mebibytes(128) },
     image: imageOfRole(env.images, lock, "runtime"),

@@ -63,10 +63,10 @@ import { connectToPlatformDatabase } from "../../scripts/systems/platform-postgr
 import { isDisposableEnvironment } from "../../environments/sandbox";
 
 /**
- * Matches the doctor checks that test a lab's host machine: disk speed and public DNS. A lab skips them, so that a
+ * Matches the doctor checks that test a sandbox's host machine: disk speed and public DNS. A sandbox skips them, so that a
  * cutover can be rehearsed on a slow or offline host.
  */
-const LAB_HOST_CHECK_IDS = /\.(fsync|recursors)$/;
+const SANDBOX_HOST_CHECK_IDS = /\.(fsync|recursors)$/;
 /**
  * Timeout for the doctor checks, the same as in `gvfx doctor`. It allows for a node with slow SSH logins and slow disk
  * writes.
@@ -80,7 +80,7 @@ export interface CutoverClientsOptions {
 
 /**
  * Opens the cutover's ledger in the environment's Nomad cluster.
- * @throws MissingCredential, or Error if the lab is not running
+ * @throws MissingCredential
  */
 export function openCutoverLedger(connection: Connection): NomadVariableLedger {
   return new NomadVariableLedger({
@@ -107,7 +107,7 @@ function openEvidenceKeys(connection: Connection): Omit<DataMoveConsulClient, "h
 
 /**
  * Creates the clients through which the cutover's steps inspect and change the environment.
- * @throws MissingCredential, or Error if the lab is not running
+ * @throws MissingCredential
  */
 export function createCutoverClients(connection: Connection, { say, signal }: CutoverClientsOptions): CutoverClients {
   const { env, variables } = connection;
@@ -279,7 +279,7 @@ export function createCutoverClients(connection: Connection, { say, signal }: Cu
 
 /**
  * Lists the machines that can run a worker: the app nodes and the legacy host. If the legacy host is one of the app
- * nodes, it is listed once. In a lab it is always listed separately, because there it has its own process list.
+ * nodes, it is listed once. In a sandbox it is always listed separately, because there it has its own process list.
  */
 function workerMachines({ env, machine }: Connection): SshTarget[] {
   const nodes = env.nodes.map(({ name }) => machine(name));
@@ -298,7 +298,7 @@ async function runDoctorChecks(connection: Connection, stepSignal: AbortSignal):
       // cutover.
       listDoctorChecks(env)
         .filter(({ id }) => !id.startsWith("images."))
-        .filter(({ id }) => !isDisposableEnvironment(env) || !LAB_HOST_CHECK_IDS.test(id)),
+        .filter(({ id }) => !isDisposableEnvironment(env) || !SANDBOX_HOST_CHECK_IDS.test(id)),
       createDoctorContext(env, credentials, {
         signal,
         sshVariables: omitCredentialVariables(variables),

@@ -54,7 +54,7 @@ export interface DataMoveClientsOptions {
 
 /**
  * Creates the clients through which the move's steps inspect and change the environment.
- * @throws MissingCredential, or Error if the lab is not running
+ * @throws MissingCredential
  */
 export async function createDataMoveClients(
   connection: Connection,

@@ -23,7 +23,7 @@ interface TrafficCheckOptions {
 
 /**
  * Returns two URLs per gateway: the API's health endpoint and the frontend's home page.
- * @throws Error if a lab does not publish a gateway's port
+ * @throws Error if this machine has no way to a gateway's port
  */
 export function listGatewayCheckUrls({ env, urls }: Connection): string[] {
   return env.nodes.flatMap(({ name, tailnetAddress: address }) => {

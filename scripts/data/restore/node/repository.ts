@@ -73,7 +73,7 @@ export const FAIL_WITH_RESTIC_ERROR_SCRIPT =
  * restic command and fails the script if restic fails. A backup may lock the repository at any time, so each command
  * waits for the lock. If no lock can be taken (a read-only disk, a killed prune), the command reads without one; restic
  * detects data that is pruned meanwhile. --quiet keeps restic's lock messages off standard output, where they would
- * corrupt a streamed archive. --retry-lock is not relied on, because the lab's restic lacks it.
+ * corrupt a streamed archive. --retry-lock is not relied on, because restic before 0.16 lacks it.
  * @param mount additional arguments for docker run
  */
 export function buildOpenRepositoryCommands(repository: ResticRepository, mount = ""): string {
