@@ -6,6 +6,7 @@ import { UserError } from "./command/errors";
 import { renderCommand } from "./deploy/render/command";
 import { drillCommand } from "./drill/command";
 import { createCoreProgram, type EnvironmentLoader } from "./program";
+import { quoteIfNeeded } from "../contracts/shell";
 
 export function createProgram(environment: EnvironmentLoader): Command {
   const drill = drillCommand(environment);
@@ -20,8 +21,9 @@ export function createProgram(environment: EnvironmentLoader): Command {
 /** @throws UserError if the arguments name a command whose folder this installation lacks */
 export function requireCommandInstalled(args: readonly string[]): void {
   for (const { folder, commands, load } of COMMAND_ADD_ONS) {
-    const command = commands.find((line) => line.split(" ").every((word, at) => word === args[at]));
-    if (command === undefined || load()) continue;
+    const isNamed = commands.some((line) => line.split(" ").every((word, at) => word === args[at]));
+    if (!isNamed || load()) continue;
+    const command = args.map(quoteIfNeeded).join(" ");
     const fix = RUNS_IN_SOURCE_CHECKOUT
       ? `restore the folder from git; \`git log -1 -- ${folder}\` names the commit that deleted it`
       : `clone the platform's repository, and run there: npm ci && npm run gvfx -- ${command}`;
