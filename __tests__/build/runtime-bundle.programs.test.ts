@@ -23,7 +23,19 @@ import { SOURCE_ROOT } from "../../environments/source-root";
 
 const BUILDER = "constructs/jobs/runtime-bundle.cjs";
 const COMPILER = "constructs/jobs/runtime-compile.cjs";
-const SOURCE_ENTRIES = ["backup", "guardian", "shared", "worker-lease"];
+const SOURCE_ENTRIES = ["backup", "guardian", "restore", "shared", "worker-lease"];
+const BUNDLED_PACKAGES = [
+  "@msgpack",
+  "aws4fetch",
+  "is-network-error",
+  "modern-tar",
+  "p-map",
+  "p-retry",
+  "parse-ms",
+  "pretty-bytes",
+  "pretty-ms",
+  "txml",
+];
 let folder: string;
 const inPackage = (path: string) => join(folder, "node_modules/platform", path);
 
@@ -37,7 +49,7 @@ beforeEach(() => {
     ...SOURCE_ENTRIES.map((name) => `runtime/${name}`),
   ])
     cpSync(join(SOURCE_ROOT, path), inPackage(path), { recursive: true });
-  for (const name of ["aws4fetch", "@msgpack", "txml"])
+  for (const name of BUNDLED_PACKAGES)
     cpSync(join(SOURCE_ROOT, "node_modules", name), inPackage(`../${name}`), { recursive: true });
   symlinkSync(join(SOURCE_ROOT, "node_modules/esbuild"), inPackage("../esbuild"));
 });

@@ -5,7 +5,7 @@ import { buildSync } from "esbuild";
 
 const PROGRAM = `
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { createLiveStepListReporter } from "./list-reporter";
+import { createLiveStepListReporter } from "../../lab/commands/list-reporter";
 import { runProcedure } from "./runner";
 const turns = async () => { for (let n = 0; n < 20; n++) await nextTurn(); };
 const synth = { title: "synth", run: turns };
