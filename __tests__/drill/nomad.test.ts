@@ -93,7 +93,7 @@ describe("the drill's Nomad operator client", () => {
       line: "PUT /v1/node/n-1/eligibility?namespace=gvfx",
       body: { Eligibility: "ineligible" },
     });
-    await expect(operator.drain("server-9")).rejects.toThrow(/ server-9; .* lab status$/);
+    await expect(operator.drain("server-9")).rejects.toThrow(/ server-9; .* -- status$/);
   });
 
   test("makes drained or ineligible nodes eligible again, but only those among the given node names", async () => {
