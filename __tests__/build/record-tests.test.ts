@@ -7,7 +7,7 @@ import { dirname, join } from "node:path";
 import { waitUntil } from "../support/wait";
 
 const SETS = {
-  commit: { quick: { script: "quick" } },
+  commit: { quick: { script: "quick", checksManual: true } },
   scheduled: { first: { script: "first", lab: true }, second: { script: "second" } },
 };
 /** Runs a set by sourcing the file of its name, if a test has written one. */
@@ -72,13 +72,31 @@ test("--record runs each test set on the committed source, records the commit an
     expect.stringContaining("its output"),
   ]);
   expect(readResults().first).toEqual({
-    passed: { commit: candidate, date: expect.any(String), seconds: expect.any(Number) },
+    passed: { commit: candidate, date: expect.any(String), seconds: expect.any(Number), pages: [] },
   });
   expect(read("checkout/docs/reference/test-results.md")).toContain(`| \`second\` | \`${candidate}\`, `);
   commit("one");
   expect(record()).toMatchObject({ status: 0, ran: [] });
   commit("two");
   expect(record()).toMatchObject({ status: 0, ran: ["first", "second", "quick"] });
+});
+
+test("a changed page outdates only the sets that read it and those that check the whole manual, also with --since", () => {
+  for (const page of ["README.md", "docs/README.md", "docs/runbook.md"]) write(`checkout/${page}`, "one");
+  write("first", `node -e 'require("fs").readFileSync("docs/README.md")'`);
+  write("second", `node --input-type=module -e 'import { readFile } from "fs/promises"; readFile("docs/runbook.md")'`);
+  const since = commit();
+  expect(record().ran).toEqual(["first", "second", "quick"]);
+  expect(readResults().first.passed.pages).toEqual(["docs/README.md"]);
+  const recordAfterEditing = (page: string, ...args: string[]) => {
+    write(`checkout/${page}`, "two");
+    commit();
+    return record(...args).ran;
+  };
+  expect(recordAfterEditing("README.md")).toEqual(["quick"]);
+  expect(recordAfterEditing("docs/new.md")).toEqual(["quick"]);
+  expect(recordAfterEditing("docs/runbook.md")).toEqual(["second", "quick"]);
+  expect(recordAfterEditing("docs/README.md", "--since", since)).toEqual(["first", "quick"]);
 });
 
 test("a failed set does not stop the others, and runs again only when it is named or the source has changed", () => {

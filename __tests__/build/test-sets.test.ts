@@ -81,6 +81,26 @@ describe("the CI test runner, with fake git, npm and docker commands", () => {
     expect(run(set)).toMatchObject({ status, stdout: expect.stringContaining(`${count("passed")} passed`) });
   });
 
+  test("the summary at the end repeats the first failures with their messages, also of a file that did not load", () => {
+    const failed = (fullName: string) => ({ status: "failed", fullName, failureMessages: [`why ${fullName}`] });
+    const testResults = [
+      { name: "broken.test.ts", status: "failed", message: "Cannot find module", assertionResults: [] },
+      { name: "steps.test.ts", status: "failed", assertionResults: [failed("halt"), failed("not reached")] },
+    ];
+    writeDouble(
+      "npm",
+      `case "$*" in *--listTests*) echo '["__tests__/lab/a.programs.test.ts"]'; exit;; esac
+      while [ "$1" != --outputFile ]; do shift; done
+      echo '${JSON.stringify({ numPassedTests: 0, numFailedTests: 2, testResults })}' >"$2"; exit 1`,
+    );
+    expect(run("programs").stdout.trimEnd().split("\n").slice(-4)).toEqual([
+      "  failed: broken.test.ts",
+      "    Cannot find module",
+      "  failed: halt",
+      "    why halt",
+    ]);
+  });
+
   test.each([
     ["leaves the checkout alone", ":", 0],
     ["edits a file and reverts it", "echo b >checkout-a; echo a >checkout-a", 1],
