@@ -2,7 +2,7 @@
 /** `run-tests.cjs --record`: runs the sets that have not passed yet in a clone of HEAD, and records their results. */
 const { execFileSync, spawn, spawnSync } = require("node:child_process");
 const { once } = require("node:events");
-const { chmodSync, closeSync, mkdirSync, openSync } = require("node:fs");
+const { chmodSync, closeSync, mkdirSync, openSync, readFileSync, writeFileSync } = require("node:fs");
 const { join } = require("node:path");
 const { setTimeout: pause } = require("node:timers/promises");
 const { createTemporaryFolder } = require("../__tests__/jest/temporary-folder.cjs");
@@ -13,8 +13,10 @@ const ROOT = join(__dirname, "..");
 const LOGS = ".gvfx/test-logs";
 /** The sets of every commit come last, because each fix for another set outdates their results. */
 const SETS = { ...scheduled, ...commit };
-/** Git pathspecs of everything that a result depends on. */
+/** Git pathspecs of everything that a result can depend on. */
 const SOURCE = ["--", ".", `:!${RESULTS_FILE}`, `:!${RESULTS_PAGE}`];
+/** Pathspecs of what every result depends on. A page of the manual counts only for the sets that read it. */
+const CODE = [...SOURCE, ":!*.md"];
 /** The S3 server of the disaster tests, which `lab down` leaves. */
 const S3_CONTAINER = "gvfx-offsite-s3";
 /** How long an interrupted set may take to exit, before it is killed. */
@@ -45,10 +47,14 @@ function removeLab(clone) {
  */
 function judge(name, { head, since }) {
   const { passed, failed, exception } = readResults()[name] ?? {};
-  const hasSameSource = (run) => run !== undefined && gitSucceeds("diff", "--quiet", run.commit, head, ...SOURCE);
+  const isUnchanged = (run, paths) => gitSucceeds("diff", "--quiet", run.commit, head, ...paths);
+  const hasSamePages = (run) =>
+    run.pages?.length === 0 || isUnchanged(run, ["--", ...(run.pages ?? ["*.md"]), `:!${RESULTS_PAGE}`]);
+  const hasSameSource = (run) => run !== undefined && isUnchanged(run, CODE) && hasSamePages(run);
   const isAncestor = (older, newer) => gitSucceeds("merge-base", "--is-ancestor", older, newer);
   const isRecent = (run) => run && since && isAncestor(since, run.commit) && isAncestor(run.commit, head);
-  if (!failed && (hasSameSource(passed) || (name in scheduled && isRecent(passed)))) return "passed";
+  if (!failed && (hasSameSource(passed) || (name in scheduled && isRecent(passed) && hasSamePages(passed))))
+    return "passed";
   if (exception) return "exempt";
   return hasSameSource(failed) ? "failed" : "pending";
 }
@@ -63,6 +69,19 @@ function createClone(head) {
   git(clone, "checkout", "--quiet", "-B", "main", head);
   execFileSync("npm", ["ci", "--no-audit", "--no-fund"], { cwd: clone, stdio: ["ignore", "ignore", "inherit"] });
   return clone;
+}
+
+/** @param {string} clone @returns {string} the file in which page-reads.cjs logs the pages that a set reads */
+const getPageLog = (clone) => join(clone, "../page-reads");
+
+/** @param {string} clone @returns {string[]} the pages that the last set read, in the clone or in a copy of it */
+function listReadPages(clone) {
+  const read = readFileSync(getPageLog(clone), "utf8").split("\n");
+  const pages = git(clone, "ls-files", "*.md").split("\n");
+  // The longest match, so that docs/README.md does not count as README.md.
+  const longestFirst = pages.toSorted((a, b) => b.length - a.length);
+  const found = new Set(read.map((file) => longestFirst.find((page) => file.endsWith(`/${page}`))));
+  return pages.filter((page) => found.has(page));
 }
 
 /** @param {number} group @param {NodeJS.Signals | 0} signal @returns {boolean} whether the group has a process */
@@ -80,6 +99,7 @@ function signalGroup(group, signal) {
  * @returns {Promise<boolean>} whether it passed
  */
 async function runInClone(name, clone, signal) {
+  writeFileSync(getPageLog(clone), "");
   mkdirSync(join(ROOT, LOGS), { recursive: true });
   const log = openSync(join(ROOT, LOGS, `${name}.log`), "w", 0o600);
   // These would select other tests or another lab, or keep the lab.
@@ -88,7 +108,14 @@ async function runInClone(name, clone, signal) {
     cwd: clone,
     detached: true,
     stdio: ["ignore", log, log],
-    env: { ...Object.fromEntries(inherited), CI: "true", GVFX_MODEL_RUNS: "2000", GVFX_ORDERS: "1000" },
+    env: {
+      ...Object.fromEntries(inherited),
+      CI: "true",
+      GVFX_MODEL_RUNS: "2000",
+      GVFX_ORDERS: "1000",
+      GVFX_PAGE_READS: getPageLog(clone),
+      NODE_OPTIONS: `${process.env.NODE_OPTIONS ?? ""} --require ${JSON.stringify(join(clone, ".ci/page-reads.cjs"))}`,
+    },
   });
   closeSync(log);
   const [status] = await once(child, "exit", { signal }).catch(() => []);
@@ -109,7 +136,12 @@ async function runAndRecord(name, clone, head, signal) {
   console.log(`${name}: running, with its output in ${LOGS}/${name}.log`);
   const began = Date.now();
   const hasPassed = await runInClone(name, clone, signal);
-  const run = { commit: head, date: new Date().toJSON().slice(0, 10), seconds: Math.round((Date.now() - began) / 1e3) };
+  const run = {
+    commit: head,
+    date: new Date().toJSON().slice(0, 10),
+    seconds: Math.round((Date.now() - began) / 1e3),
+    ...(!SETS[name].checksManual && { pages: listReadPages(clone) }),
+  };
   const isFinished = hasPassed || !signal.aborted;
   if (isFinished) {
     const results = readResults();

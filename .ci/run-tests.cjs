@@ -7,7 +7,7 @@
 const { execFileSync, spawnSync } = require("node:child_process");
 const { existsSync, lstatSync, readFileSync } = require("node:fs");
 const { join, relative, resolve } = require("node:path");
-const { parseArgs } = require("node:util");
+const { parseArgs, stripVTControlCharacters } = require("node:util");
 const { createTemporaryFolder } = require("../__tests__/jest/temporary-folder.cjs");
 const { recordSets } = require("./record-tests.cjs");
 const { commit, scheduled } = require("./test-sets.cjs");
@@ -21,6 +21,8 @@ const OPTIONS = {
   minutes: { type: "string" },
   since: { type: "string" },
 };
+/** How much of a set's failures its summary repeats. */
+const [SHOWN_FAILURES, SHOWN_LINES, SHOWN_COLUMNS] = [2, 24, 160];
 /** Cache of the test files that each npm script selects. @type {Record<string, string[]>} */
 const filesByScript = {};
 
@@ -43,6 +45,25 @@ function buildVariables(name) {
     ...(lab && !app && { GVFX_APP_SOURCE: undefined }),
     GVFX_LAB_CONVEX: convex ? (process.env.GVFX_LAB_CONVEX ?? "official") : undefined,
   };
+}
+
+/**
+ * Repeats the first failures for the summary, because a CI service may show only the end of a long log.
+ * @param {{ name: string, status: string, message?: string, assertionResults: object[] }[]} files from Jest's report
+ * @returns {string[]}
+ */
+function formatFirstFailures(files) {
+  const failures = files.flatMap(({ name, status, message, assertionResults }) => {
+    const failed = assertionResults.filter((test) => test.status === "failed");
+    // A file that cannot be loaded fails without a failed test.
+    return status === "failed" && failed.length === 0 ? [{ fullName: name, failureMessages: [message] }] : failed;
+  });
+  return failures.slice(0, SHOWN_FAILURES).flatMap(({ fullName, failureMessages = [] }) => {
+    const lines = stripVTControlCharacters(failureMessages.join("\n")).split("\n").filter(Boolean);
+    const half = SHOWN_LINES / 2;
+    const shown = lines.length > SHOWN_LINES ? [...lines.slice(0, half), "...", ...lines.slice(-half)] : lines;
+    return [`  failed: ${fullName}`, ...shown.map((line) => `    ${line.slice(0, SHOWN_COLUMNS)}`)];
+  });
 }
 
 /**
@@ -84,6 +105,7 @@ function runSet(name, output, failsOnSkip) {
   const lines = [
     `${name}: ${verdict}, ${numPassedTests} passed, ${numFailedTests} failed, ${skipped.length} skipped, ${seconds} s`,
     ...skipped.map((test) => `  skipped: ${test.fullName}`),
+    ...formatFirstFailures(testResults),
   ];
   if (name === "lifecycle" && skipped.length > 0)
     lines.push("THE LAB DID NOT RUN: deploy, data move, cutover, node loss, restore and rollback were not tested.");

@@ -9,7 +9,11 @@ const RESULTS_FILE = ".ci/test-results.json";
 const RESULTS_PAGE = "docs/reference/test-results.md";
 
 /**
- * @typedef {{ commit: string, date: string, seconds?: number }} Run
+ * @typedef {object} Run
+ * @property {string} commit
+ * @property {string} date
+ * @property {number} [seconds]
+ * @property {string[]} [pages] the Markdown files that the set read; if absent, the result depends on all of them
  * @typedef {object} SetResult
  * @property {Run} [passed] the last run that passed
  * @property {Run} [failed] the last run, if it failed
@@ -43,7 +47,6 @@ function renderResultsPage(results) {
     "# Test results",
     "",
     "Each [test set](../../CONTRIBUTING.md#what-ci-runs) ran whole, from a fresh clone, with no test skipped. The host had two cores and [these programs](limits.md#the-programs-that-ran).",
-    "Some sets shared it with another set, which lengthens them.",
     "",
     "| set | last passed on | minutes | note |",
     "|---|---|---|---|",

@@ -87,12 +87,13 @@ const ownLab = (name) => ({ script: `test:${name}`, lab: true });
 /**
  * The test sets, by CI trigger and name. A set runs the npm script `script`, limited by the path prefixes (below
  * __tests__) in `only` and `except`. A set with `lab` gets a new lab. One with `app` needs a checkout of the app in
- * GVFX_APP_SOURCE, and one with `convex` the real Convex. `serial` runs one file at a time.
+ * GVFX_APP_SOURCE, and one with `convex` the real Convex. `serial` runs one file at a time. A change to a page
+ * outdates the sets that have read the page, and those with `checksManual`, which would also read a new one.
  */
 module.exports = {
   /** Run by .ci/run. */
   commit: {
-    quick: { script: "test" },
+    quick: { script: "test", checksManual: true },
     slow: { script: "test:node", only: SLOW },
     "core-programs": { script: "test:programs", except: [...SCHEDULED_PROGRAMS, ...APP_PROGRAMS, ...FIRST_RUN] },
     lifecycle: ownLab("lifecycle"),
