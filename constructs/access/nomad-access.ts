@@ -63,7 +63,8 @@ const ROLES: Readonly<Record<NomadAclRoleKind, Role>> = {
 export class NomadAccess extends Construct {
   readonly namespace: Namespace;
   /**
-   * One client token per role. The ACL tokens' secrets are stored in this stack's Terraform state (see docs/decisions).
+   * One client token per role. The ACL tokens' secrets are stored in this stack's Terraform state
+   * (docs/decisions/0002-nodes-and-secrets.md).
    */
   readonly tokens: Readonly<Record<NomadAclRoleKind, AclToken>>;
   private declaredVariables: readonly DeclaredVariable[] | undefined;

@@ -1,6 +1,6 @@
 /**
- * Shell functions that restrict the use of the exit node to one Docker network (docs/decisions/0018). They require
- * `$network`, `$address` and `$consul_suffix`.
+ * Shell functions that restrict the use of the exit node to one Docker network (docs/decisions/0003-network.md).
+ * They require `$network`, `$address` and `$consul_suffix`.
  */
 import { loadShellScript } from "../shell-script";
 

@@ -1,7 +1,7 @@
 /**
- * The service that routes a node's traffic to the exchange through an exit node (docs/decisions/0018). tailscaled can
- * only send all of a machine's traffic through an exit node, so routing rules restrict that to the containers of one
- * Docker network. Other traffic keeps the machine's own route.
+ * The service that routes a node's traffic to the exchange through an exit node (docs/decisions/0003-network.md).
+ * tailscaled can only send all of a machine's traffic through an exit node, so routing rules restrict that to the
+ * containers of one Docker network. Other traffic keeps the machine's own route.
  */
 import { EGRESS_NETWORK } from "../../contracts/services";
 import { shellCode } from "../../contracts/shell";

@@ -1,4 +1,4 @@
-/** Makes a task's connections to a dead node fail within 30 s. See docs/decisions/0002-gateway.md. */
+/** Makes a task's connections to a dead node fail within 30 s. See docs/decisions/0003-network.md#dead-nodes. */
 import { KEEPALIVE, NODE_KEEPALIVE_IDLE_MS } from "../../contracts/keepalive";
 import type { TaskSpec } from "../nomad/spec";
 

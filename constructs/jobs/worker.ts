@@ -31,7 +31,8 @@ const MAX_FAILURES_PER_MINUTE = 5;
 
 /**
  * Builds the worker job. Nomad ensures that at least one worker is running, by replacing it quickly and without limit.
- * A Consul lock (lease) ensures that at most one is active. See docs/design/worker.md and docs/decisions/0003.
+ * A Consul lock (lease) ensures that at most one is active. See docs/design/worker.md and
+ * docs/decisions/0004-singleton-worker.md.
  */
 export function workerJob(env: Environment, lock: ImageLock): JobSpec {
   const variables = appEnvironment(env, "worker");

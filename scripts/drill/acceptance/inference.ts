@@ -40,7 +40,7 @@ export interface InferenceDrillOptions {
 
 /**
  * Longest inference outage allowed. Covers the three HAProxy health checks, a second apart, that mark a replica down,
- * plus one request that waits for the first check (docs/decisions/0002-gateway.md).
+ * plus one request that waits for the first check (docs/decisions/0003-network.md).
  */
 const MAX_OUTAGE_MS = 10_000;
 /**
