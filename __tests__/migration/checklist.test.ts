@@ -120,6 +120,18 @@ test("a cutover rollback clears the recorded smoke test pass, but keeps the reco
   expect(recordChecklistCommandResult(before, parse("cutover roll-back"), 0).passed).toEqual(["alerts test"]);
 });
 
+test.each([1, 3])("a drill that passed earlier must be repeated after it has exited with %i", (exitCode) => {
+  const drill = "drill failover --confirm production";
+  const before = progress([...BEFORE_CUTOVER, "cut-over"], RECORDED_LINES);
+  const text = formatNextStep(env, recordChecklistCommandResult(before, parse(drill), exitCode));
+  expect(text?.match(/drill \S+ --confirm production/g)).toEqual([drill]);
+});
+
+test("a failed run with other options than the checklist's keeps the recorded pass", () => {
+  const before = progress([...BEFORE_CUTOVER, "cut-over"], ["smoke"]);
+  expect(recordChecklistCommandResult(before, parse("smoke --side legacy"), 1).passed).toEqual(["smoke"]);
+});
+
 test("the steps of a declined safeguard are skipped", () => {
   const declining = { ...env, declined: { recoveryKit: "our reason", offSiteBackup: "our reason" } };
   const next = (...milestones: MigrationMilestone[]) =>
@@ -168,6 +180,14 @@ describe("after a command", () => {
   test("when a command on the migration checklist succeeds, that is recorded, and later commands suggest the next step", async () => {
     const numbers = [await run("status"), await run("alerts test"), await run("status")].map(stepNumber);
     expect(numbers).toEqual([6, 7, 7]);
+  });
+
+  test("legacy's retirement is suggested after a healthy status, and not after an unhealthy one", async () => {
+    const accepted = async () => progress([...BEFORE_CUTOVER, "cut-over"], RECORDED_LINES);
+    const healthy = await run("status", env, accepted);
+    process.exitCode = 1;
+    const unhealthy = await run("status", env, accepted).finally(() => (process.exitCode = undefined));
+    expect([stepNumber(healthy), unhealthy]).toEqual([CHECKLIST.length, ""]);
   });
 
   test("the record of release 1.3.0 is read whole", () => {

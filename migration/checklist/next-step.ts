@@ -33,6 +33,7 @@ const FOLLOWED = new Set(
 
 /**
  * Returns the migration's progress after a checklist command has run, recording the command as passed if it succeeded.
+ * The latest run counts, so a failure removes an earlier pass.
  * Removes the passed commands of any step whose prerequisite (`requires`) is not met, as after a rollback.
  */
 export function recordChecklistCommandResult(
@@ -43,18 +44,19 @@ export function recordChecklistCommandResult(
   const passed = COMMANDS.filter((command) => {
     const { step, line, passes = [0] } = command;
     if (step.provenBy || (step.requires && !progress.milestones.has(step.requires))) return false;
-    // A command stays recorded as passed even if a later run fails. `gvfx status` reports such failures.
-    return (
-      progress.passed.includes(line) || (isRunOf(command, run) && (passes.includes(exitCode) || isWorkComplete(run)))
-    );
+    return isRunOf(command, run) ? passes.includes(exitCode) || isWorkComplete(run) : progress.passed.includes(line);
   });
   return { ...progress, passed: passed.map(({ line }) => line) };
 }
 
-/** Formats the migration checklist's next step and its remaining commands. Returns undefined if every step is done. */
-export function formatNextStep(env: Environment, progress: MigrationProgress): string | undefined {
+/**
+ * Formats the migration checklist's next step and its remaining commands. Returns undefined if every step is done.
+ * @param hasFailed whether the command that has just run failed. Legacy's retirement is then not suggested, because it
+ * ends the rollback.
+ */
+export function formatNextStep(env: Environment, progress: MigrationProgress, hasFailed = false): string | undefined {
   const step = CHECKLIST.find((it) => listRemainingStepCommands(env, it, progress).length > 0);
-  if (!step) return undefined;
+  if (!step || (hasFailed && step.provenBy === "retired")) return undefined;
   const undecided = listUndecidedSafeguards(env).find(({ id }) => id === step.safeguard);
   const instructions = undecided ? `First ${undecided.fix}` : step.instructions?.replace(MARKDOWN_LINK, "$1 (docs/$2)");
   return [
@@ -77,7 +79,7 @@ export async function printNextStep(
     .then((before) => {
       const progress = recordChecklistCommandResult(before, command, exitCode);
       if (!isDryRun() && `${progress.passed}` !== `${before.passed}`) savePassedChecklistCommands(env, progress.passed);
-      return formatNextStep(env, progress);
+      return formatNextStep(env, progress, exitCode !== 0);
     })
     .catch((error: unknown) => `The next step of docs/migrate.md is unknown: ${errorMessage(error).split("\n")[0]}`);
   if (text && !json) write(`\n${text}`);
