@@ -202,9 +202,9 @@ describeUnless(dataTestsMissing(), "an unattended platform", () => {
       await eventually(60, async () =>
         expect(await sh(leader, "curl -sk https://127.0.0.1:4646/v1/status/leader")).toMatch(/No cluster leader/),
       );
-      expect(await operator.follow(page.check, { accept: [1] })).toContain("rotate certificates");
+      expect(await operator.run(page.check, { accept: [1] })).toContain("rotate certificates");
 
-      await operator.follow(page.rotate);
+      await operator.run(page.rotate);
       expect(await operator.awaitChecks(page.verify, 300)).toMatch(/no change/i);
       expect(await requestApp("SELECT count(*) FROM kept")).toEqual(["1000"]);
       expect(await nomadJson(`/v1/var/kept?namespace=${namespace}`)).toMatchObject({ Items: { kept: "yes" } });

@@ -3,7 +3,15 @@ import { readdirSync, readFileSync } from "node:fs";
 import { basename } from "node:path";
 import { loadEnvironment } from "../../../environments/load";
 import { GUIDE_PARTS, RUNBOOK_PARTS } from "../../e2e/support/runbook-parts";
-import { commandsIn, GVFX, pick, readSection, stepsIn } from "../../e2e/support/runbook-text";
+import {
+  commandsIn,
+  flattenListItems,
+  GVFX,
+  pick,
+  readSection,
+  readSteps,
+  stepsIn,
+} from "../../e2e/support/runbook-text";
 
 const lab = loadEnvironment("lab");
 const section = (page: string, title: string): string => readSection(lab, `docs/runbooks/${page}.md`, title);
@@ -65,21 +73,47 @@ test("the stop-trading runbook halts trading first, and closes the open position
   expect(stepsWith("stop-trading", "Close the open positions")).toEqual([2]);
 });
 
-test("the nomad-servers-lost runbook halts trading before it restores Nomad's snapshot", () => {
-  expect(commandsByStep("nomad-servers-lost")).toEqual([
-    ["consul kv put gvfx/worker-owner nobody", "trading halt"],
-    [],
-    ["diff foundation"],
-    [expect.stringMatching(/^terraform -chdir=cdktf\.out\.lab\/stacks\/foundation apply /)],
-    ["data restore --beside"],
-    ["nomad operator snapshot restore FILE"],
-    ["systemctl restart nomad"],
-    ["nomad node status", "nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null"],
-    ["deploy foundation"],
-    [],
-    ["lease give nomad --legacy-worker-stopped"],
+test("the commands of a list item are read in order, from its text and from its indented shell blocks", () => {
+  const item =
+    "1. Run `nomad a`:\n\n   ```sh\n   nomad b\n   nomad c\n   ```\n\n   ```text\n   nomad x\n   ```\n\n   Then `nomad d`.";
+  expect(stepsIn(flattenListItems(`${item}\n\n2. Run \`nomad e\`.`)).map(commandsIn)).toEqual([
+    ["nomad a", "nomad b", "nomad c", "nomad d"],
+    ["nomad e"],
   ]);
-  expect(commandsIn(section("nomad-servers-lost", "Verification"))).toHaveLength(3);
+});
+
+test("each case of the total-loss runbook names the steps that its lab test executes", () => {
+  const cases = [...section("total-loss", "Check").matchAll(/^\| ([ABC]) \|.*\| (.+) \|$/gm)];
+  expect(cases.map(([, name, steps]) => `${name}: ${steps}`)).toEqual([
+    "A: 1, 2, 6 to 9",
+    "B: 1, 3, 4, 9",
+    "C: 1, 3, 5 to 9",
+  ]);
+});
+
+test("after the loss of all Nomad servers, the total-loss runbook halts trading before it restores Nomad's snapshot", () => {
+  const [fence, , install, snapshot] = readSteps(lab, "docs/runbooks/total-loss.md");
+  const commands = [fence, install, snapshot].flatMap(({ actions }) => actions.flatMap(commandsIn));
+  expect(commands.filter((line) => !line.startsWith("eval ")).map((line) => line.replace(`${GVFX} `, ""))).toEqual([
+    'consul kv put "$NOMAD_NAMESPACE/worker-owner" nobody',
+    "trading halt",
+    "diff foundation",
+    expect.stringMatching(/^terraform -chdir=cdktf\.out\.lab\/stacks\/foundation apply /),
+    "data restore --beside",
+    "nomad operator snapshot restore FILE",
+    "systemctl restart nomad",
+    "nomad node status",
+    "deploy foundation",
+  ]);
+  expect(snapshot.actions.slice(-4)).toEqual(
+    ["Purge both old nodes", "deploy foundation", "(resume-trading.md)", "Return the lease"].map((text) =>
+      expect.stringContaining(text),
+    ),
+  );
+  const { purgeNode, giveLease, verify } = RUNBOOK_PARTS["nomad-servers-lost"](lab);
+  expect(purgeNode).toBe("nomad operator api -X POST /v1/node/NODE_ID/purge </dev/null");
+  expect(commandsIn(giveLease)).toEqual([`${GVFX} lease give nomad --legacy-worker-stopped`]);
+  expect(verify).toHaveLength(3);
 });
 
 test("the restore guide's Credentials section exports the operator's NOMAD_TOKEN and CONSUL_HTTP_TOKEN", () => {

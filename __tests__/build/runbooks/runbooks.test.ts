@@ -14,10 +14,12 @@ import {
   PINNED_VERSIONS,
   PROGRAM_TITLES,
 } from "../../../contracts/versions";
+import { loadEnvironment } from "../../../environments/load";
 import { replaceSnapshotTokenCommand } from "../../../scripts/keys/kit/snapshot-token";
 import { createProgram } from "../../../scripts/registry";
 import { environment as production, pinned } from "../../jobs/support/example-environment";
 import { GVFX } from "../../e2e/support/runbook-text";
+import { synthesizeStacks } from "../../stacks/support/synthesized";
 
 const RUNBOOKS_FOLDER = "docs/runbooks";
 const pages = ["docs/migrate.md", ...readdirSync(RUNBOOKS_FOLDER).map((name) => `${RUNBOOKS_FOLDER}/${name}`)].map(
@@ -45,7 +47,6 @@ function unknownPart(words: readonly string[]): string | undefined {
 test("each step with a heading has a command, its expected result and what to do otherwise", () => {
   const runbooks = pages.filter(({ text }) => text.includes("\n### 1. ") && !text.startsWith("# Migrate"));
   expect(runbooks.map(({ file }) => basename(file, ".md"))).toEqual([
-    "app-nodes-lost",
     "cutover",
     "laptop-lost",
     "node-loss",
@@ -107,9 +108,9 @@ test("every link in the runbooks points to an existing file", () => {
   expect(links.filter((path) => !existsSync(path))).toEqual([]);
 });
 
-test("the app-nodes-lost runbook purges every service job so that it is redeployed, except the jobs that the restore recreates", () => {
-  const { text } = pages.find(({ file }) => file.endsWith("app-nodes-lost.md"))!;
-  const purged = /`nomad job stop -purge -detach ([^`]+)`/.exec(text)![1].split(" ");
+test("after the loss of both app nodes, the total-loss runbook purges every service job so that it is redeployed, except the jobs that the restore recreates", () => {
+  const { text } = pages.find(({ file }) => file.endsWith("total-loss.md"))!;
+  const purged = /nomad job stop -purge -detach (.+)/.exec(text)![1].split(" ");
   const restored = ["gvfx-postgres", "gvfx-objectstore", "gvfx-convex", "gvfx-api", "gvfx-worker"];
   const services = Object.values(JOB_BUILDERS)
     .map((build) => renderJob(build(production, pinned)))
@@ -122,35 +123,33 @@ test("the app-nodes-lost runbook purges every service job so that it is redeploy
 });
 
 describe("the runbooks repeat the code's values", () => {
-  const { workerOwner, traffic } = kvPaths(production.nomad.namespace);
-  const { nomad, consul, nodes } = production;
+  const { workerOwner, traffic } = kvPaths("$NOMAD_NAMESPACE");
   const upgradeSteps = AGENT_PROGRAMS.map((program) => {
     const from = FORMER_DEFAULT_VERSIONS[program];
     return `${PROGRAM_TITLES[program]} ${from} to ${listUpgradeSteps(program, from, PINNED_VERSIONS[program]).join(", then ")}`;
   });
-  const [aclBootstrap] = /terraform_data\.acl_bootstrap_\w+/.exec(
-    readFileSync("docs/reference/foundation.md", "utf8"),
-  )!;
 
   test.each([
     ["upgrade-nomad-consul", `Nomad ${PINNED_VERSIONS.nomad} and Consul ${PINNED_VERSIONS.consul}.`],
     ["upgrade-nomad-consul", `at most ${MAX_LINES_PER_UPGRADE} release lines`],
     ["upgrade-nomad-consul", `${upgradeSteps.join("; ")}.`],
-    ["upgrade-nomad-consul", `(default \`${nomad.dataDir}\`)`],
-    ["upgrade-nomad-consul", `(default \`${consul.dataDir}\`)`],
-    ["quorum-loss", `(default \`${nomad.dataDir}\`)`],
-    ["quorum-loss", `ADDRESS:${CLUSTER_PORTS.consulRpc}", "non_voter": false}]' "$(cat DATA_DIR/`],
+    ["quorum-loss", `ADDRESS:${CLUSTER_PORTS.consulRpc}", "non_voter": false}]' "$(cat CONSUL_DIR/`],
     ["quorum-loss", `ADDRESS:${CLUSTER_PORTS.nomadRpc}", "non_voter": false}]' "$(cat NOMAD_DIR/`],
-    ["node-loss", `(default \`${nodes[0].volumesRoot}\`) for VOLUMES_ROOT: \`touch VOLUMES_ROOT/${JOBS.backup}/`],
-    ["app-nodes-lost", `(default \`${nodes[0].volumesRoot}\`) for VOLUMES_ROOT: \`touch VOLUMES_ROOT/${JOBS.backup}/`],
-    ["app-nodes-lost", `stop ${JOBS.postgres} and ${JOBS.objectstore}`],
-    ["app-nodes-lost", `consul kv put ${workerOwner} nobody`],
-    ["total-loss", `consul kv put ${workerOwner} nobody`],
+    ["node-loss", `touch VOLUMES_ROOT/${JOBS.backup}/`],
+    ["total-loss", `stop ${JOBS.postgres} and ${JOBS.objectstore}`],
+    ["total-loss", `consul kv put "${workerOwner}" nobody`],
     ["total-loss", `\`${traffic}\``],
     ["total-loss", replaceSnapshotTokenCommand(GVFX)],
-    ["total-loss", `-target=${aclBootstrap} -replace=${aclBootstrap}`],
-    ["nomad-servers-lost", `-target=${aclBootstrap} -replace=${aclBootstrap}`],
   ])("%s: %s", (name, value) => {
     expect(readFileSync(`${RUNBOOKS_FOLDER}/${name}.md`, "utf8")).toContain(value);
   });
+});
+
+test.each([
+  ["the example with Vault and Vultr", production],
+  ["the lab", loadEnvironment("lab")],
+])("the total-loss runbook names the ACL bootstrap's Terraform address in %s", (_, env) => {
+  const names = Object.keys(synthesizeStacks(env).foundation.resource!.terraform_data);
+  const address = `terraform_data.${names.find((name) => name.startsWith("acl_bootstrap_"))}`;
+  expect(readFileSync(`${RUNBOOKS_FOLDER}/total-loss.md`, "utf8")).toContain(`-target=${address} -replace=${address}`);
 });

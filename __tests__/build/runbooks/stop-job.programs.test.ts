@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { nomadPolicyText, operatorRules } from "../../../constructs/access/nomad-rules";
-import { commandsIn } from "../../e2e/support/runbook-text";
+import { commandsIn, flattenListItems } from "../../e2e/support/runbook-text";
 import { NomadAgent, waitFor } from "../../jobs/support/nomad-agent";
 import { missingProgram } from "../../keys/secrets/support/dev-servers";
 import { describeUnless } from "../../systems/terraform/support/terraform";
@@ -31,8 +31,10 @@ describeUnless(missingProgram("nomad"), "the runbooks' command that stops a job"
       Policies: ["operator"],
     });
     const env = { PATH: process.env.PATH, NOMAD_ADDR: agent.address, NOMAD_NAMESPACE: "gvfx", NOMAD_TOKEN: SecretID };
-    const [command, sameCommand] = ["node-loss", "app-nodes-lost"].map((name) =>
-      commandsIn(readFileSync(`docs/runbooks/${name}.md`, "utf8")).find((text) => text.includes("job allocs")),
+    const [command, sameCommand] = ["node-loss", "total-loss"].map((name) =>
+      commandsIn(flattenListItems(readFileSync(`docs/runbooks/${name}.md`, "utf8"))).find((text) =>
+        text.includes("job allocs"),
+      ),
     );
     expect(sameCommand).toBe(command);
     await promisify(execFile)("sh", ["-c", command!], { env });

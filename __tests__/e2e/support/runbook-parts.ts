@@ -27,30 +27,78 @@ function readHeaded(env: Environment, name: string) {
   return { steps: readSteps(env, `docs/runbooks/${name}.md`), login: readWritten(env, name).check };
 }
 
-/** Returns the command with which a step sets up the operator's shell. */
-const findShellSetup = ({ actions }: RunbookStep) => pick(actions.flatMap(commandsIn), { shell: "eval " });
-
 function readPostgresRunbook(env: Environment, name: string) {
   const { check, action, verification } = readWritten(env, name);
   return { commands: [check, action, verification].flatMap(commandsIn) };
 }
 
-const RECOVERY_ENDING = {
-  data: "Restore the data",
-  app: "Start the app",
-  resume: "resume trading",
-  verify: "Check the platform",
-};
+function readNodeLoss(env: Environment) {
+  const { steps, login } = readHeaded(env, "node-loss");
+  const named = pick(steps, {
+    find: "Find the lost node",
+    worker: "Check the worker",
+    app: "Check the app",
+    replace: "is replaced",
+    verify: "Check the platform",
+  });
+  return {
+    login,
+    ...named,
+    ...pick(named.worker.otherwise, { explainWorker: "why gvfx-worker", purgeDisconnected: "/purge" }),
+    ...pick(named.app.otherwise, { explainJobs: " why`" }),
+    ...pick(named.replace.actions, {
+      purgeNode: "/purge",
+      install: "deploy foundation",
+      acceptRepository: "accept-repository",
+    }),
+    ...pick(named.replace.otherwise, { readLogs: "journalctl" }),
+  };
+}
+
+const readLaptopLost = (env: Environment) =>
+  pick(readHeaded(env, "laptop-lost").steps, { restore: "Restore the kit", compare: "Compare the states" });
+
+/** Reads total-loss.md, whose three cases each run some of its steps. `ending` has the steps of cases A and C. */
+function readTotalLoss(env: Environment) {
+  const { data, app, resume, verify, ...steps } = pick(readHeaded(env, "total-loss").steps, {
+    fence: "Keep the worker",
+    replace: "Replace both",
+    install: "empty cluster",
+    snapshot: "Nomad's snapshot",
+    secrets: "the secrets",
+    data: "Restore the data",
+    app: "Start the app",
+    resume: "resume trading",
+    verify: "Check the platform",
+  });
+  const opening = pick(steps.fence.actions, { setUp: "unset NOMAD_TOKEN", blockWorker: "kv put", halt: "halt`" });
+  const { shell } = pick(commandsIn(opening.setUp), { shell: "eval " });
+  return { ...steps, ...opening, ending: { shell, data, app, resume, verify } };
+}
+
+/** Returns a step that is composed of a runbook's instructions, and checked by the commands of another. */
+const composeStep = (title: string, actions: readonly string[], check: string): RunbookStep => ({
+  title,
+  actions,
+  checkCommands: commandsIn(check),
+  otherwise: [],
+});
 
 export const RUNBOOK_PARTS = {
+  /** Case A of total-loss.md. */
   "app-nodes-lost"(env: Environment) {
-    const keywords = { voter: "only voter", replace: "Replace both", ...RECOVERY_ENDING };
-    const steps = pick(readHeaded(env, "app-nodes-lost").steps, keywords);
+    const { fence, setUp, blockWorker, replace, ending } = readTotalLoss(env);
+    const { checkSecrets, install } = pick(replace.actions, {
+      checkSecrets: "secrets check",
+      install: "deploy foundation",
+    });
     return {
-      ...steps,
-      ...findShellSetup(steps.voter),
-      ...pick(steps.replace.actions, { install: "deploy foundation", acceptRepository: "accept-repository" }),
-      ...pick(steps.app.actions, {
+      voter: composeStep(fence.title, [setUp, blockWorker], checkSecrets),
+      replace,
+      ...ending,
+      install,
+      acceptRepository: readNodeLoss(env).acceptRepository,
+      ...pick(ending.app.actions, {
         start: "restore --start",
         stopMetrics: "job allocs",
         purgeJobs: "-purge",
@@ -59,8 +107,12 @@ export const RUNBOOK_PARTS = {
     };
   },
   "certificates-expired"(env: Environment) {
-    const { check, steps, verification } = readWritten(env, "certificates-expired");
-    return { check, ...pick(steps, { rotate: "rotate certificates" }), verify: commandsIn(verification) };
+    const { check, action, verification } = readWritten(env, "certificates-expired");
+    return {
+      ...pick(blockCommandsIn(check), { check: " status" }),
+      ...pick(blockCommandsIn(action), { rotate: "rotate certificates" }),
+      verify: blockCommandsIn(verification),
+    };
   },
   cutover(env: Environment) {
     const { check, action, verification } = readWritten(env, "cutover");
@@ -96,49 +148,30 @@ export const RUNBOOK_PARTS = {
     return { check: commandsIn(check), steps, ...named, verify: commandsIn(verification) };
   },
   "enable-checksums": (env: Environment) => readPostgresRunbook(env, "enable-checksums"),
-  "laptop-lost": (env: Environment) =>
-    pick(readHeaded(env, "laptop-lost").steps, { restore: "Restore the kit", compare: "Compare the states" }),
-  "node-loss"(env: Environment) {
-    const { steps, login } = readHeaded(env, "node-loss");
-    const named = pick(steps, {
-      find: "Find the lost node",
-      worker: "Check the worker",
-      app: "Check the app",
-      replace: "is replaced",
-      verify: "Check the platform",
-    });
-    return {
-      login,
-      ...named,
-      ...pick(named.worker.otherwise, { explainWorker: "why gvfx-worker", purgeDisconnected: "/purge" }),
-      ...pick(named.app.otherwise, { explainJobs: " why`" }),
-      ...pick(named.replace.actions, {
-        purgeNode: "/purge",
-        install: "deploy foundation",
-        acceptRepository: "accept-repository",
-      }),
-      ...pick(named.replace.otherwise, { readLogs: "journalctl" }),
-    };
-  },
+  "laptop-lost": readLaptopLost,
+  "node-loss": readNodeLoss,
+  /** Case B of total-loss.md. */
   "nomad-servers-lost"(env: Environment) {
-    const { action, steps, verification } = readWritten(env, "nomad-servers-lost");
-    const named = pick(steps, {
-      halt: "trading halt",
-      synth: "diff foundation",
-      install: " apply ",
+    const { fence, blockWorker, halt, install, snapshot, ending } = readTotalLoss(env);
+    const blocks = codeBlocksIn(readWritten(env, "total-loss").section(`1. ${fence.title}`));
+    const { login } = pick(blocks, { login: "management-token" });
+    const { wait, ...named } = pick(snapshot.actions, {
       fetch: "--beside",
       restore: "snapshot restore",
       restart: "systemctl restart",
-      removeNodes: "/purge",
+      wait: "node status",
       deploy: "deploy foundation",
-      giveLease: "lease give",
     });
     return {
-      login: action,
+      login: `\`\`\`sh\n${login}\`\`\``,
+      halt: `${blockWorker} ${halt}`,
+      ...pick(install.actions, { synth: "diff foundation", install: " apply " }),
       ...named,
-      ...pick(commandsIn(named.removeNodes), { listNodes: "node status", purgeNode: "/purge" }),
-      snapshotPath: /<folder>([^`]+)/.exec(named.fetch)![1],
-      verify: commandsIn(verification),
+      ...pick(commandsIn(wait), { listNodes: "node status" }),
+      ...pick(commandsIn(readNodeLoss(env).purgeNode), { purgeNode: "/purge" }),
+      ...pick(ending.resume.actions, { giveLease: "lease give" }),
+      snapshotPath: /`FOLDER([^`]+)/.exec(named.fetch)![1],
+      verify: snapshot.checkCommands,
     };
   },
   "patch-day"(env: Environment) {
@@ -204,7 +237,7 @@ export const RUNBOOK_PARTS = {
   "secret-store-lost"(env: Environment) {
     const { steps, login } = readHeaded(env, "secret-store-lost");
     return {
-      ...pick(commandsIn(login), { loadKeys: "kit keys" }),
+      ...pick(blockCommandsIn(login), { loadKeys: "kit keys" }),
       ...pick(steps, { find: "missing secrets", restore: "Restore the secrets", verify: "Check the platform" }),
     };
   },
@@ -218,13 +251,22 @@ export const RUNBOOK_PARTS = {
       resume: section("Resume"),
     };
   },
+  /** Case C of total-loss.md. */
   "total-loss"(env: Environment) {
-    const keywords = { files: "the kit", cluster: "empty cluster", secrets: "the secrets", ...RECOVERY_ENDING };
-    const steps = pick(readHeaded(env, "total-loss").steps, keywords);
+    const { setUp, blockWorker, install, secrets, ending } = readTotalLoss(env);
+    const { deploy, diff, ...named } = pick(secrets.actions, {
+      deploy: "deploy foundation",
+      diff: "diff foundation",
+      storeSecrets: "--secrets",
+      replaceToken: "CONSUL_SNAPSHOT_TOKEN",
+    });
     return {
-      ...steps,
-      ...findShellSetup(steps.cluster),
-      ...pick(steps.secrets.actions, { storeSecrets: "--secrets", replaceToken: "CONSUL_SNAPSHOT_TOKEN" }),
+      files: readLaptopLost(env).restore,
+      cluster: composeStep(install.title, [setUp, blockWorker, ...install.actions, deploy], diff),
+      secrets,
+      ...named,
+      ...ending,
+      app: { ...ending.app, actions: ending.app.actions.filter((action) => !/^\d+\. Case A/.test(action)) },
     };
   },
   "upgrade-nomad-consul"(env: Environment) {

@@ -35,13 +35,21 @@ export function readSection(env: Environment, file: string, title: string): stri
   return found;
 }
 
+/** Joins each list item into one line, in which the commands of its indented shell blocks are quoted inline. */
+export const flattenListItems = (text: string): string =>
+  text
+    .replace(/\n\n +```(\w+)\n([^]*?)\n +```/g, (_, language: string, block: string) =>
+      language === "sh" ? block.replace(/\n? *(.+)/g, " `$1`") : "",
+    )
+    .replace(/\n\n +/g, " ");
+
 /** Returns the steps of a page whose headings are numbered. */
 export function readSteps(env: Environment, file: string): RunbookStep[] {
   return readSections(env, file)
     .filter((section) => /^\d+\. /.test(section))
     .map((section) => {
       const [heading, title] = /^\d+\. (.*)/.exec(section)!;
-      const [body, fixes = ""] = section.slice(heading.length).split(/^Otherwise:/m);
+      const [body, fixes = ""] = flattenListItems(section.slice(heading.length)).split(/^Otherwise:/m);
       const otherwise = fixes.startsWith(" ") ? [fixes.trim().split("\n")[0]] : stepsIn(fixes);
       return { title, actions: stepsIn(body), checkCommands: blockCommandsIn(body), otherwise };
     });
