@@ -141,7 +141,7 @@ describeWithEngine("Postgres maintenance", [IMAGE], () => {
   });
 
   test("doctor warns if data checksums are off; the runbook's commands enable them, except on a server that was not shut down cleanly", async () => {
-    const page = "docs/runbooks/enable-checksums.md";
+    const page = "docs/runbooks/upgrade-postgres.md";
     const rows = sql(ROWS);
     stop();
     expect(await doctor()).toMatchObject({ verdict: "inconclusive" });

@@ -22,7 +22,7 @@ import { followOffSiteGuide, readCommands, runAsAdministrator } from "./support/
 import { ResticTask } from "./support/restic-task";
 import { RunFolder } from "./support/run-folder";
 
-const RUNBOOK = "docs/runbooks/off-site-erased.md";
+const RUNBOOK = "docs/runbooks/off-site.md";
 const [OLD_BUCKET, NEW_BUCKET] = ["gvfx-backups", "gvfx-backups-2"];
 const BACKUP_KEY = "the key";
 const REGION = "us-east-1";
@@ -186,7 +186,12 @@ describeUnless(
       );
       await expect(gvfxData(list, OLD_BUCKET, oldKey)).rejects.toThrow("the backups cannot be read");
 
-      const check = readCommands(RUNBOOK, "Check").replace(/TIME=\S+/, `TIME=${time}`);
+      const check = readCommands(RUNBOOK, "Check an erased repository")
+        .replace("YOUR_BUCKET", OLD_BUCKET)
+        .replace("YOUR_KEY_ID", oldKey.accessKeyId)
+        .replace("YOUR_FOLDER", "production")
+        .replace("YOUR_TIME", time)
+        .replace("YOUR_NEW_BUCKET", NEW_BUCKET);
       const follow = (heading: string) => asAdministrator(check + readCommands(RUNBOOK, heading));
       expect(await follow("Revoke the key, and stop the expiry")).toContain("DEL config");
       await expect(asNode(oldKey, `mc ls node/${OLD_BUCKET}`)).rejects.toThrow(/Access Key Id .* does not exist/);

@@ -11,7 +11,7 @@ import { RunFolder } from "./support/run-folder";
 
 jest.setTimeout(300_000);
 
-const RUNBOOK = readFileSync("docs/runbooks/off-site-damaged.md", "utf8");
+const RUNBOOK = readFileSync("docs/runbooks/off-site.md", "utf8");
 const [REQUEST_REPAIR, REQUEST_REHEARSAL] = RUNBOOK.match(/(?<=`)touch [^`]+/g)!;
 const REPAIRED = /Expected: `([^`]+)`/.exec(RUNBOOK)![1];
 
@@ -25,7 +25,7 @@ describeUnless(resticMissing(), "restic repository maintenance", () => {
   afterEach(() => folder.remove());
 
   const file = (name: string) => join(task.volume, name);
-  const follow = (command: string) => execSync(command.replace("<volumesRoot>/gvfx-backup", task.volume));
+  const follow = (command: string) => execSync(command.replace("VOLUMES_ROOT/gvfx-backup", task.volume));
   function run(env: Readonly<Record<string, string>> = {}): string {
     if (existsSync(folder.steps)) task.nextRun();
     const result = task.start({ ...task.s3, ...env });
@@ -94,7 +94,7 @@ describeUnless(resticMissing(), "restic repository maintenance", () => {
         expect(["copied", "checked", "check-failed"].map((step) => folder.readStep(step))).toEqual([
           undefined,
           undefined,
-          expect.stringContaining("docs/runbooks/off-site-damaged.md"),
+          expect.stringContaining("docs/runbooks/off-site.md"),
         ]);
       }
       expect([restored().status, readFileSync(downloads, "utf8")]).toEqual([1, "check\n"]);

@@ -3,7 +3,7 @@
  * edit of a page that would break a lab test fails without a lab.
  */
 import { readFileSync } from "node:fs";
-import type { Environment } from "../../../environments/schema";
+import { getBackupNode, type Environment } from "../../../environments/schema";
 import {
   blockCommandsIn,
   codeBlocksIn,
@@ -27,9 +27,12 @@ function readHeaded(env: Environment, name: string) {
   return { steps: readSteps(env, `docs/runbooks/${name}.md`), login: readWritten(env, name).check };
 }
 
-function readPostgresRunbook(env: Environment, name: string) {
-  const { check, action, verification } = readWritten(env, name);
-  return { commands: [check, action, verification].flatMap(commandsIn) };
+/** Returns the commands of one procedure of the Postgres runbook, between the check and the verification. */
+function readPostgresCommands(env: Environment, procedure: string): string[] {
+  const { section, check, verification } = readWritten(env, "upgrade-postgres");
+  return [check, section(procedure), verification]
+    .flatMap(commandsIn)
+    .map((command) => command.replace("BACKUP_NODE", getBackupNode(env).name));
 }
 
 function readNodeLoss(env: Environment) {
@@ -147,7 +150,9 @@ export const RUNBOOK_PARTS = {
     });
     return { check: commandsIn(check), steps, ...named, verify: commandsIn(verification) };
   },
-  "enable-checksums": (env: Environment) => readPostgresRunbook(env, "enable-checksums"),
+  "enable-checksums": (env: Environment) => ({
+    commands: readPostgresCommands(env, "Enable data checksums").filter((command) => !command.endsWith("--version")),
+  }),
   "laptop-lost": readLaptopLost,
   "node-loss": readNodeLoss,
   /** Case B of total-loss.md. */
@@ -281,7 +286,7 @@ export const RUNBOOK_PARTS = {
     });
     return { login, ...named, ...pick(named.nodes.actions, { diff: "diff foundation", deploy: "deploy foundation" }) };
   },
-  "upgrade-postgres": (env: Environment) => readPostgresRunbook(env, "upgrade-postgres"),
+  "upgrade-postgres": (env: Environment) => ({ commands: readPostgresCommands(env, "Upgrade to a minor release") }),
   "vault-sealed"(env: Environment) {
     const { steps, login } = readHeaded(env, "vault-sealed");
     const named = pick(steps, { find: "sealed servers", unseal: "Unseal each", verify: "Check the platform" });
