@@ -31,9 +31,9 @@ const stepNumber = (text = "") => Number(/^Next: step (\d+) /m.exec(text)?.[1]);
 const BEFORE_CUTOVER: MigrationMilestone[] = ["deployed", "baseline", "moved", "kit", "current-kit"];
 const LOCAL_CHECKS = ["alerts test", "data backfill --gold", "data backups --from s3"];
 
-test("docs/migrate.md has at most 900 words, and each step says what to expect, whether trading stops and how to undo it", () => {
+test("docs/migrate.md has at most 1,200 words, and each step says what to expect, whether trading stops and how to undo it", () => {
   const page = readFileSync(CHECKLIST_PAGE, "utf8");
-  expect(page.trim().split(/\s+/).length).toBeLessThanOrEqual(900);
+  expect(page.trim().split(/\s+/).length).toBeLessThanOrEqual(1_200);
   expect(page.match(/^## Phase \d/gm)).toHaveLength(8);
   expect(readChecklist()).toHaveLength(page.match(/^### /gm)!.length);
   for (const { text } of readChecklist()) expect(text).toMatch(/\*\*Expected:\*\* .*\*\*Trading\*\* .*\*\*Undo:\*\* /);

@@ -15,7 +15,7 @@ export interface LegacyLeaseProps {
   readonly namespace: string;
   /** Consul nodes on which the legacy worker may create the session for the worker's lock (lease). */
   readonly leaseNodes: readonly string[];
-  /** Whether the legacy host is permanently retired. If so, no policy or token is created. */
+  /** Whether the legacy host is retired. If so, no policy or token is created. */
   readonly retired: boolean;
 }
 

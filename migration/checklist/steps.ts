@@ -18,6 +18,7 @@ export interface ChecklistStep {
   readonly id: string;
   readonly phase: number;
   readonly title: string;
+  /** Markdown, with one paragraph on each line. The CLI prints it too. */
   readonly instructions?: string;
   readonly commands: readonly ChecklistCommand[];
   readonly expected: string;
@@ -58,9 +59,9 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     phase: 0,
     title: "Describe your machines",
     instructions:
-      "It also asks for the bucket, dead man's switch and allowlist. [Declining](guides/safeguards.md) one needs a reason.",
+      "The command asks for your machines, bucket, dead man's switch and IP allowlist. To go without one of the last three, you must [give a reason](guides/safeguards.md).",
     commands: commands("init"),
-    expected: "it writes `gvfx.production.ts`, and lists what is still open",
+    expected: "the command writes `gvfx.production.ts`, and lists what you must still set up",
     undo: "delete that file",
   },
   {
@@ -75,9 +76,12 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     id: "doctor",
     phase: 2,
     title: "Check the machines",
-    instructions: "Apply each failed check's fix, and repeat. Warnings block nothing yet.",
+    instructions:
+      "The command changes nothing. Apply the fix that each failed check prints, and run it again.\n" +
+      "Some fixes reconfigure and restart Consul, which [affects its other clients](guides/adopt.md#consul-on-the-same-machines). Fix one machine at a time, so that Consul keeps its quorum.",
     commands: [{ line: "doctor", passes: [0, 3] }],
-    expected: "no check fails. Some stay inconclusive until the deploy",
+    expected: "no check fails. Warnings and inconclusive checks may remain until the deploy",
+    undo: "revert each fix by hand. For Consul's settings, delete the `zz-gvfx` files that the fixes added, and restart Consul",
     supersededBy: "deployed",
   },
   {
@@ -85,18 +89,19 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     phase: 2,
     title: "Deploy the four stacks",
     instructions:
-      "Read [the cautions](guides/deploy.md#before-the-first-deploy) first: it tags the machines, and an existing Nomad restarts with TLS and tokens.\n" +
-      "It prompts for missing secrets, and before each plan. Afterwards, commit the new files.",
+      "Read [the cautions](guides/deploy.md#before-the-first-deploy) first: the deploy tags your machines in the tailnet, and restarts an existing Nomad with TLS and tokens.\n" +
+      "The command prompts for missing secrets, and asks before it applies each plan. Afterwards, commit the files that it wrote.",
     commands: commands(`deploy --dotenv ${APP}/backend/.env`),
     expected: "a healthy platform beside legacy",
-    undo: "no command; legacy does not need it yet",
+    undo: "no command removes the platform, but legacy does not depend on it yet",
     provenBy: "deployed",
   },
   {
     id: "kit",
     phase: 2,
     title: "Create a recovery kit",
-    instructions: "Until you do, the keys have no copy. Store the kit and its passphrase apart, off this machine.",
+    instructions:
+      "The recovery kit is an encrypted copy of the platform's keys, which have no other backup. Store the kit and its passphrase separately, off this machine.",
     commands: commands("kit create ~/gvfx-deployed.age"),
     expected: "a verified kit",
     provenBy: "kit",
@@ -113,9 +118,9 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     id: "baseline",
     phase: 2,
     title: "Record legacy's latency",
-    instructions: "This is impossible after the cutover.",
+    instructions: "Step 13 compares the platform with this baseline, which you cannot record after the cutover.",
     commands: commands("perf --side legacy --record"),
-    expected: "no request fails, and it names the baseline's file",
+    expected: "no request fails, and the baseline is saved",
     provenBy: "baseline",
     supersededBy: "cut-over",
   },
@@ -124,7 +129,7 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     phase: 3,
     title: "Verify the off-site backup",
     commands: commands("data backups --from s3"),
-    expected: "a recoverable range, or repeat in ten minutes",
+    expected: "a range of times that you can restore to. If there is none yet, repeat the command in ten minutes",
     safeguard: "offSiteBackup",
   },
   {
@@ -132,14 +137,15 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     phase: 3,
     title: "Move the data",
     instructions:
-      "Do the dry run days before: it estimates the halt, and checks legacy's commands and your safeguards.\n" +
-      "Close your positions before the move. Nothing manages them during it, and its streamed market data is lost.",
+      "Some days before the move, [check Convex's official image](guides/data-move.md#check-convexs-image), and do the dry run, which estimates how long trading will stop.\n" +
+      "The dry run also lists the app settings that differ between legacy and the platform. [Reconcile them](guides/environments.md#legacys-settings) and deploy, or the cutover refuses to start.\n" +
+      "Close your positions before the move, because nothing manages them during it. The market data that is streamed meanwhile is lost.",
     commands: commands(`data move --app-source ${APP} --dry-run`, `data move --app-source ${APP}`),
     expected: "legacy runs on the platform's databases",
     downtime: "stops for as long as the dry run estimates",
     undo:
       "`gvfx data move undo`, until the move restarts legacy. " +
-      "Later, [copy the data back](guides/data-move.md#undo-after-the-thaw): `--give-up-new-writes` discards every write since",
+      "After that, [discard the new writes or copy them back](guides/data-move.md#undo-after-the-thaw)",
     provenBy: "moved",
   },
   {
@@ -147,7 +153,8 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     phase: 3,
     title: "Load the market history",
     commands: commands("data backfill --gold"),
-    expected: "every pair is `covered` or `exhausted`; the cutover fills remaining gaps",
+    expected:
+      "every pair is `covered`, or `exhausted` if the exchange has no older data. The cutover fills any remaining gaps",
     supersededBy: "cut-over",
     requires: "moved",
   },
@@ -155,7 +162,7 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     id: "second-kit",
     phase: 4,
     title: "Renew the recovery kit",
-    instructions: "The move has outdated it.",
+    instructions: "The cutover requires a kit that was created after the data move.",
     commands: commands("secrets check", "kit create ~/gvfx-before-cutover.age"),
     expected: "no missing secret, and a verified kit",
     provenBy: "current-kit",
@@ -167,12 +174,12 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     phase: 5,
     title: "Cut over",
     instructions:
-      "It moves the worker and the traffic, watches for 48 hours, and stops legacy. After an interruption, rerun it.\n" +
-      "It also [guards legacy's start script](guides/legacy-guard.md), and sets the app's [freshness thresholds](guides/app.md#the-agent) where you have set none.",
+      "The [cutover](runbooks/cutover.md) moves the worker and the traffic to Nomad, watches them for 48 hours, and then stops legacy's API and frontend. After an interruption, run the command again.\n" +
+      "**The app has a new URL**, normally `http://gvfx-frontend.service.consul:3000`. `gvfx open` prints yours, and the API's. Update your bookmarks and scripts before legacy stops.",
     commands: commands("cutover run"),
-    expected: "every gate passes",
+    expected: "every step passes",
     downtime: "continues, but ingestion pauses for seconds",
-    undo: "`gvfx cutover roll-back`, from any step and without losing data. It removes the guard; the moved data and the thresholds stay",
+    undo: "`gvfx cutover roll-back`, from any step and without losing data. Legacy then keeps using the platform's databases",
     provenBy: "cut-over",
   },
   {
@@ -180,16 +187,16 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     phase: 6,
     title: "Check the result",
     commands: commands("smoke", "lease status", "sections", "data coverage --gold --wait 20m", "perf"),
-    expected: "each passes",
+    expected: "each command passes",
     requires: "cut-over",
   },
   {
     id: "drills",
     phase: 6,
     title: "Rehearse failures",
-    instructions: "These drain each app node, and restart the databases.",
+    instructions: "The first drill drains each app node in turn, and the second restarts the databases.",
     commands: commands("drill failover --confirm production", "drill data-plane --confirm production"),
-    expected: "both pass, and revert their changes",
+    expected: "both drills pass, and revert their changes",
     downtime: "stops for seconds while the databases restart",
     requires: "cut-over",
   },
@@ -197,11 +204,13 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     id: "retire",
     phase: 7,
     title: "Retire legacy",
-    instructions: "This ends the cutover's rollback. First add `retired: true` to `legacy` in `gvfx.production.ts`.",
+    instructions:
+      "Retiring legacy removes its access to the platform, so you cannot roll back while it is retired. The change affects several stacks: deploy all of them.\n" +
+      "First add `retired: true` to `legacy` in `gvfx.production.ts`.",
     commands: commands("deploy", "kit create ~/gvfx-migrated.age", "status"),
     expected: "`Healthy.`, without a next step",
     downtime: "continues",
-    undo: "remove that field (and `binance`), and deploy",
+    undo: "while the legacy host exists, remove `retired` and the fields that require it (`binance`, `marketDataRetention`), and deploy all stacks. A rollback is then possible again",
     provenBy: "retired",
   },
 ];

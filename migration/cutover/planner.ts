@@ -24,7 +24,7 @@ export interface PlanInputs {
   readonly environment: string;
   /** The environment's cutover settings. They are hashed into the plan, so changing one yields a different plan. */
   readonly settings: unknown;
-  /** Whether legacy is permanently retired (`legacy.retired`). */
+  /** Whether legacy is retired (`legacy.retired`). */
   readonly retired: boolean;
   readonly evidence: GateVerdicts;
   readonly entries: readonly LedgerEntry[];
@@ -129,7 +129,7 @@ function findPlanProblems(inputs: PlanInputs, state: LedgerState): string[] {
   }
   if (retired)
     problems.push(
-      `legacy is retired (legacy.retired), so neither cutover nor rollback is possible. Fix: if its host still exists, set legacy.retired = false and deploy cutover first`,
+      `legacy is retired (legacy.retired), so neither cutover nor rollback is possible. Fix: if its host still exists, remove legacy.retired and deploy every stack first`,
     );
   return problems;
 }

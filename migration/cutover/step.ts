@@ -10,14 +10,15 @@ import type { CutoverStepLedgerData } from "./ledger-entry";
 /** Operator-facing description of a step, shared by error messages, `gvfx cutover status` and the runbooks. */
 export interface StepRunbookText {
   readonly title: string;
-  /** The condition that holds once the step has passed. */
-  readonly proves: string;
   /** The output that an operator sees when the system is healthy. */
   readonly normal: string;
   /** Commands for a manual check. */
   readonly checkCommands: readonly string[];
-  /** Actions to take, in order, if the step fails. */
-  readonly otherwise: readonly string[];
+  /**
+   * Advice for a failure, which completes the sentence "Otherwise, ...".
+   * @default the fix that the failed step prints is enough
+   */
+  readonly otherwise?: string;
 }
 
 /**

@@ -47,11 +47,9 @@ function unknownPart(words: readonly string[]): string | undefined {
 test("each step with a heading has a command, its expected result and what to do otherwise", () => {
   const runbooks = pages.filter(({ text }) => text.includes("\n### 1. ") && !text.startsWith("# Migrate"));
   expect(runbooks.map(({ file }) => basename(file, ".md"))).toEqual([
-    "cutover",
     "laptop-lost",
     "node-loss",
     "quorum-loss",
-    "roll-back",
     "secret-store-lost",
     "total-loss",
     "upgrade-nomad-consul",

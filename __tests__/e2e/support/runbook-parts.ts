@@ -2,7 +2,6 @@
  * The parts of each runbook and guide that the lab tests execute, found by keyword. `npm test` reads them all, so an
  * edit of a page that would break a lab test fails without a lab.
  */
-import { readFileSync } from "node:fs";
 import { getBackupNode, type Environment } from "../../../environments/schema";
 import {
   blockCommandsIn,
@@ -87,6 +86,13 @@ const composeStep = (title: string, actions: readonly string[], check: string): 
   otherwise: [],
 });
 
+/** Returns the rows of the table in which the cutover's and the rollback's runbooks give each step's checks. */
+const listStepRows = (section: (title: string) => string): string[] =>
+  section("Check a step by hand").match(/^\| `.*/gm)!;
+
+const listRowCommands = (row: string): string[] =>
+  [...row.matchAll(/`gvfx ([^`]+)`/g)].map(([, command]) => `${GVFX} ${command}`);
+
 export const RUNBOOK_PARTS = {
   /** Case A of total-loss.md. */
   "app-nodes-lost"(env: Environment) {
@@ -118,10 +124,10 @@ export const RUNBOOK_PARTS = {
     };
   },
   cutover(env: Environment) {
-    const { check, action, verification } = readWritten(env, "cutover");
-    const steps = readFileSync("docs/runbooks/cutover.md", "utf8").split(/^### /m).slice(1);
-    const firstChange = steps.indexOf(pick(steps, { stop: "`stop-legacy-worker`. " }).stop);
-    const listChecks = (some: string[]) => [...new Set(some.flatMap(blockCommandsIn))];
+    const { section, check, action, verification } = readWritten(env, "cutover");
+    const steps = listStepRows(section);
+    const firstChange = steps.indexOf(pick(steps, { stop: "`stop-legacy-worker`" }).stop);
+    const listChecks = (some: string[]) => [...new Set(some.flatMap(listRowCommands))];
     return {
       ...pick(blockCommandsIn(check), { status: "cutover status", plan: "cutover plan" }),
       ...pick(blockCommandsIn(action), { run: "cutover run" }),
@@ -235,10 +241,13 @@ export const RUNBOOK_PARTS = {
     const { action, steps } = readWritten(env, "resume-trading");
     return { action, steps, ...pick(steps, { reconcile: "(reconcile.md)" }) };
   },
-  "roll-back": (env: Environment) => ({
-    commands: blockCommandsIn(readFileSync("docs/runbooks/roll-back.md", "utf8")),
-    ...pick(blockCommandsIn(readWritten(env, "roll-back").action), { run: "cutover roll-back" }),
-  }),
+  "roll-back"(env: Environment) {
+    const { section, action } = readWritten(env, "roll-back");
+    return {
+      commands: [...blockCommandsIn(action), ...listStepRows(section).flatMap(listRowCommands)],
+      ...pick(blockCommandsIn(action), { run: "cutover roll-back" }),
+    };
+  },
   "secret-store-lost"(env: Environment) {
     const { steps, login } = readHeaded(env, "secret-store-lost");
     return {

@@ -135,10 +135,10 @@ describe("daemonize-backend.sh", () => {
   });
 });
 
-describe("docs/guides/legacy-lease.md", () => {
+describe("docs/guides/legacy.md", () => {
   it("its sed command makes daemonize-backend.sh start the worker under the lease, and the pid file, status and stop work", async () => {
     const command =
-      /^sed -i.*$/m.exec(readFileSync(join(__dirname, "../../../docs/guides/legacy-lease.md"), "utf8"))?.[0] ?? "";
+      /^sed -i.*$/m.exec(readFileSync(join(__dirname, "../../../docs/guides/legacy.md"), "utf8"))?.[0] ?? "";
     expect(spawnSync("bash", ["-c", command], { cwd: checkout, encoding: "utf8" })).toMatchObject({
       status: 0,
       stderr: "",

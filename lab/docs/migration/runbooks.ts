@@ -8,6 +8,7 @@ import { ROLLBACK_TRIGGER_DESCRIPTIONS } from "../../../migration/cutover/trigge
 import { WORKER_DOWNTIME_BUDGET_TEXT, WORKER_DOWNTIME_BUDGET } from "../../../migration/cutover/watch-progress";
 import { buildDataMoveSettings } from "../../../migration/data-move/settings";
 import { renderDataMoveRunbook } from "./data-move";
+import { GVFX_BASE_COMMAND } from "../../../scripts/command/invocation";
 import { GENERATED_PAGE_FOOTER, type GeneratedDocsPage } from "../page";
 
 /**
@@ -35,139 +36,150 @@ function readRunbookSettings(env: Environment): CutoverSettings {
 function renderCutoverRunbook(env: Environment): string {
   const settings = readRunbookSettings(env);
   const { plan, run, status, lease } = settings.commands;
-  return [
-    "# Cutover from legacy to Nomad",
-    "",
-    "## Symptom",
-    "",
-    "The [data move](data-move.md) has finished and legacy still runs the worker or serves the traffic, or a cutover has stopped.",
-    "Commands and thresholds are those of the production example.",
-    "",
-    "## Check",
-    "",
-    "```sh",
-    status,
-    plan,
-    "```",
-    "",
-    "`plan` lists the remaining steps, and changes nothing. `plan --save` saves a plan for review. `run --plan` refuses it if the ledger has changed since.",
-    "",
-    "## Action",
-    "",
-    "```sh",
-    run,
-    "```",
-    "",
-    "After a failure, an interrupt or a kill, run it again to resume. You can [roll back](roll-back.md) from any step.",
-    "It records each step in the ledger, a hash chain of Nomad variables, and refuses a second operator.",
-    "It stops if it cannot renew its lock for 30 s. After a kill, the same machine resumes at once, and another after about a minute.",
-    "A finished cutover or rollback runs again from its first step if the worker or the traffic has since moved to the other side.",
-    "",
-    "Each step is a gate with the verdict pass, fail or inconclusive, and the run continues only on pass.",
-    'Where a step allows it, `--accept step="reason"` overrides an inconclusive verdict and records the reason.',
-    ...renderStepSections(buildAllCutoverSteps(settings).order.forward, settings),
-    "",
-    "## Verification",
-    "",
-    `\`${status}\` reports \`done\`, and \`${lease}\` shows that Nomad's worker holds the lease.`,
-    "Once you no longer need a rollback, set `legacy.retired = true` and deploy the cutover stack.",
-    "",
-    "## What the watch requires",
-    "",
-    `The watch needs ${settings.watch} during which Nomad's worker holds the lease, market data is fresh, and every trigger passes.`,
-    "It reads the guardian's ledger, so time counts while the command is not running.",
-    "",
-    "| event | effect |",
-    "|---|---|",
-    `| no worker, stale data, or no verdict on them, within the failover budget (${WORKER_DOWNTIME_BUDGET_TEXT}) | the watch pauses |`,
-    "| the budget is exceeded, or a trigger fails | the command stops; the watch restarts from the recovery |",
-    `| a trigger is inconclusive, as it is just after the traffic switch | the watch pauses; the command stops after ${settings.triggerVerdictTimeout} |`,
-    `| the guardian is down | the watch pauses ${WORKER_DOWNTIME_BUDGET} after its last entry, ` +
-      `and restarts after ${settings.guardianSilentAfter}. An outage in between goes undetected |`,
-    "| the worker's rows differ from the exchange's after its repairs, or the app lacks a function of the preload | the command stops within a minute, and fails until that is fixed |",
-    `| the worker has no current comparison with the exchange when the watch ends | the command waits for one, and stops after ${MARKET_DATA_COMPARISON_TIMEOUT} |`,
-    "| the guardian is too old to record the worker's state | the command stops; the watch restarts when the cutover stack is deployed |",
-    "",
-    "The command checks the worker's process, the lease, new rows and the comparison itself when the watch ends, and again just before it stops legacy.",
-    "Only then does it record the evidence that `legacy.retired` requires.",
-    "",
-    "## Planned downtime",
-    "",
-    `Only \`stop-legacy-worker\` and \`give-worker\` suppress the guardian's outage alerts, for at most ${settings.handoverDowntime} each and only while the command runs.`,
-    "In a rollback, `take-worker` and `legacy-worker` do, and `data-back` while legacy is stopped.",
-    "A run that stops before its first change leaves no claim.",
-    "",
-    "## Rollback triggers",
-    "",
-    "The guardian evaluates them continuously. A run checks them before each step, and stops if one fails.",
-    "",
-    "| trigger | measures | threshold | window | minimum samples | missing data |",
-    "|---|---|---|---|---|---|",
-    ...Object.entries(env.cutover.rollback).map(
-      ([name, { threshold, window, minimumSamples, missingData }]) =>
-        `| \`${name}\` | ${ROLLBACK_TRIGGER_DESCRIPTIONS[name as keyof typeof ROLLBACK_TRIGGER_DESCRIPTIONS]} | ` +
-        `${threshold} | ${window.toString()} | ${minimumSamples} | ${missingData} |`,
-    ),
-    ...GENERATED_PAGE_FOOTER,
-  ].join("\n");
+  const triggers = Object.entries(env.cutover.rollback).map(
+    ([name, { threshold, window }]) =>
+      `| \`${name}\` | ${ROLLBACK_TRIGGER_DESCRIPTIONS[name as keyof typeof ROLLBACK_TRIGGER_DESCRIPTIONS]} | ${threshold} in ${window} |`,
+  );
+  const text = `# Cutover from legacy to Nomad
+
+## Symptom
+
+The [data move](data-move.md) has finished and legacy still runs the worker or serves the traffic, or a cutover has stopped.
+
+## Check
+
+\`\`\`sh
+${status}
+${plan}
+\`\`\`
+
+The plan lists the remaining steps, and changes nothing. In the lab, whose watch takes one minute, it prints:
+
+\`\`\`text
+Steps of the cutover to Nomad in "lab": plan 09cc2e528313, based on an empty ledger
+preflight           machines, cluster, secrets and clocks are healthy (read-only)
+deployed            no stack has a pending change (read-only)
+data                the data was moved, and legacy uses the same Convex (read-only)
+smoke               Nomad's API, frontend and RL service respond with fresh data (read-only)
+feeds               every pair has every feed (read-only)
+guard-legacy        legacy's start script starts no worker
+...
+stop-legacy-worker  the legacy worker is stopped
+give-worker         the worker is handed over to Nomad
+one-writer          exactly one worker runs, and it is Nomad's (read-only)
+coverage            no candle or funding rate is missing (read-only)
+thresholds          the app's freshness thresholds are set
+...
+switch-traffic      the gateway routes traffic to Nomad
+open-sections       the Gold and Crypto sections are open
+watch               no rollback trigger fails for 1m (read-only)
+retire-legacy       legacy's API and frontend are stopped
+\`\`\`
+
+## Action
+
+\`\`\`sh
+${run}
+\`\`\`
+
+The command continues only while each step passes. In the lab, a resumed cutover ended with:
+
+\`\`\`text
+2/3 no rollback trigger fails for 1m
+...
+pass: ingestion and every trigger passed for 1m; Nomad's worker runs and its data is fresh; 5 rows equal the exchange's
+3/3 legacy's API and frontend are stopped
+pass: all 80 requests were served by nomad.
+Rollback is still possible: GVFX_ENV=lab npm run gvfx -- cutover roll-back.
+Keep it until the acceptance has passed.
+Then retire legacy: docs/migrate.md#15-retire-legacy
+The cutover of "lab" is done.
+\`\`\`
+
+If a step fails, apply the fix that it prints and run the command again, or [roll back](roll-back.md). Some steps offer \`--accept STEP="reason"\`, which overrides an inconclusive result but never a failure.
+
+You can interrupt or kill the command, because it records its progress in Nomad, in the *ledger*. Your machine can resume at once, and another machine after about a minute. The command also stops if it cannot renew its lock for 30 s.
+
+### Check a step by hand
+
+${renderStepTable(buildAllCutoverSteps(settings).order.forward, settings)}
+
+A finished cutover runs again from its first step if the worker or the traffic has since returned to legacy.
+
+The two steps that hand over the worker each suppress the alert about a missing worker for at most ${settings.handoverDowntime}.
+
+## Verification
+
+\`${status}\` reports \`done\`, and \`${lease}\` shows that Nomad's worker holds the lease.
+Continue with [the checklist](../migrate.md#13-check-the-result), whose last step [retires legacy](../migrate.md#15-retire-legacy).
+
+## What the watch requires
+
+The watch is the period in which Nomad serves the app while legacy stays on standby. It lasts \`cutover.watch\`, by default ${settings.watch}. The [guardian](../reference/glossary.md) records the platform's health in the cluster, so the time also counts while your command is not running.
+
+Time counts only while Nomad's worker holds the lease, market data is fresh, and every rollback trigger passes. These events interrupt the watch:
+
+- A missing worker or stale data pauses the watch. Beyond ${WORKER_DOWNTIME_BUDGET_TEXT}, or if a trigger fails, the command stops, and the watch starts over once the platform has recovered.
+- A trigger with too few samples, which is normal just after the traffic switch, pauses the watch. By default, the command stops after ${settings.triggerVerdictTimeout} of this.
+- If the guardian is down, the watch pauses after ${WORKER_DOWNTIME_BUDGET}, and by default starts over after ${settings.guardianSilentAfter}. An outage of the app meanwhile goes undetected.
+- If stored market data still [differs from the exchange's](../guides/backfill.md#comparison-and-repair) after a repair, the command fails. At the end of the watch, it waits up to ${MARKET_DATA_COMPARISON_TIMEOUT} for a current comparison.
+
+## Rollback triggers
+
+The guardian evaluates four signs of a bad cutover continuously. If one of these triggers fails, the cutover stops before its next step, and you should [roll back](roll-back.md). Change their limits in [\`cutover.rollback\`](../reference/environment.md#cutover).
+
+| trigger | measures | default threshold |
+|---|---|---|
+${triggers.join("\n")}`;
+  return [text, ...GENERATED_PAGE_FOOTER].join("\n");
 }
 
 function renderRollbackRunbook(env: Environment): string {
   const settings = readRunbookSettings(env);
-  const { rollBack, status } = settings.commands;
-  return [
-    "# Rollback to legacy",
-    "",
-    "## Symptom",
-    "",
-    "A [rollback trigger](cutover.md#rollback-triggers) fails, or you want to revert a finished or unfinished [cutover](cutover.md).",
-    "",
-    "## Check",
-    "",
-    `\`${status}\` shows how far the cutover got. The legacy host must be reachable, and \`legacy.retired\` must be false.`,
-    "",
-    "## Action",
-    "",
-    "```sh",
-    rollBack,
-    status,
-    "```",
-    "",
-    "Nomad's worker stops before legacy's starts. Every step is idempotent: run the command again to resume.",
-    "Both sides share one Convex, so a rollback loses no data. `--data` also undoes the data move: **writes since the data move survive only in a file**.",
-    `It therefore leaves trading halted: [reconcile with the exchange](reconcile.md), then run \`${settings.commands.resumeTrading}\`.`,
-    ...renderStepSections(buildAllCutoverSteps(settings).order["roll-back"], settings),
-    "",
-    "## Verification",
-    "",
-    `The command exits with 0, and \`${status}\` reports \`rolled back\`.`,
-    ...GENERATED_PAGE_FOOTER,
-  ].join("\n");
+  const { rollBack, status, resumeTrading } = settings.commands;
+  const text = `# Rollback to legacy
+
+## Symptom
+
+A [rollback trigger](cutover.md#rollback-triggers) fails, or you want to revert a finished or unfinished [cutover](cutover.md).
+
+## Check
+
+\`${status}\` shows how far the cutover got. The legacy host must be reachable. If you have retired legacy, first [undo its retirement](../migrate.md#15-retire-legacy).
+
+## Action
+
+\`\`\`sh
+${rollBack}
+${status}
+\`\`\`
+
+The rollback stops Nomad's worker, starts legacy's processes, and switches the traffic back. It loses no data, because legacy keeps using the platform's databases. The app's raised freshness thresholds also stay. After an interruption, run it again. In the lab, it ends with:
+
+\`\`\`text
+5/5 legacy serves traffic, and exactly one worker runs
+pass: all 80 requests were served by legacy; exactly one: legacy, process 9120 (legacy, 2 connections to the exchange)
+"lab" is back at legacy, with exactly one worker.
+\`\`\`
+
+Add \`--data\` to undo the data move as well. **Everything written since the move then survives only in a file**, so trading stays halted. [Reconcile with the exchange](reconcile.md), and then run \`${resumeTrading}\`.
+
+### Check a step by hand
+
+${renderStepTable(buildAllCutoverSteps(settings).order["roll-back"], settings)}
+
+## Verification
+
+The rollback exits with 0, and \`${status}\` reports \`rolled back\`.`;
+  return [text, ...GENERATED_PAGE_FOOTER].join("\n");
 }
 
-function renderStepSections(
-  ids: readonly { readonly id: string }[],
-  settings: ReturnType<typeof buildCutoverSettings>,
-): string[] {
+function renderStepTable(ids: readonly { readonly id: string }[], settings: CutoverSettings): string {
   const { all } = buildAllCutoverSteps(settings);
-  return ids.flatMap(({ id }, index) => {
-    const { kind, acceptable, title, proves, normal, checkCommands, otherwise } = all.find((step) => step.id === id)!;
-    const fixes = otherwise.map((fix) => (/^(npm|npx|GVFX_ENV)/.test(fix) ? `\`${fix}\`` : fix));
-    return [
-      "",
-      `### ${index + 1}. ${title[0].toUpperCase()}${title.slice(1)}`,
-      "",
-      `Step \`${id}\`${kind === "check" ? ", read-only" : ""}${acceptable ? ", allows `--accept`" : ""}. Verifies: ${proves}.`,
-      "",
-      "```sh",
-      ...new Set(checkCommands),
-      "```",
-      "",
-      `Expected: ${normal}.`,
-      "",
-      ...(fixes.length === 1
-        ? [`Otherwise: ${fixes[0]}`]
-        : ["Otherwise:", "", ...fixes.map((fix, at) => `${at + 1}. ${fix}`)]),
-    ];
+  const rows = ids.map(({ id }) => {
+    const { normal, checkCommands, otherwise } = all.find((step) => step.id === id)!;
+    const checks = [...new Set(checkCommands)].map((command) => `\`${command.replace(GVFX_BASE_COMMAND, "gvfx")}\``);
+    return `| \`${id}\` | ${checks.join(", ")} | ${normal}.${otherwise ? ` Otherwise, ${otherwise}.` : ""} |`;
   });
+  return ["| step | command | expected result |", "|---|---|---|", ...rows].join("\n");
 }

@@ -10,7 +10,6 @@ import {
   type CutoverStepContext,
   type StepOutcome,
 } from "../step";
-import { WORKER_DOWNTIME_BUDGET_TEXT } from "../watch-progress";
 import type { CutoverClients, LegacyWorkerStatus } from "../clients";
 import { BACKFILL_STALL_TIMEOUT, waitForMarketDataBackfill } from "./coverage";
 import { convertHandoverResultToOutcome, checkExactlyOneWorkerRuns } from "./outcomes";
@@ -22,26 +21,21 @@ type Context = CutoverStepContext<CutoverClients>;
 
 export function buildForwardCutoverSteps(settings: CutoverSettings): readonly CutoverStep[] {
   const { commands } = settings;
-  const orRollBack = `Or roll back: \`${commands.rollBack}\``;
   return [
     {
       id: "preflight",
       kind: "check",
       title: "machines, cluster, secrets and clocks are healthy",
-      proves: "the cutover's dependencies are reachable and match the environment, and the app keeps legacy's settings",
-      normal: "every check passes",
+      normal: "Every check passes",
       checkCommands: [commands.doctor],
-      otherwise: ["Apply the fix that the failed check prints.", commands.run],
       perform: ({ clients, signal }) => clients.doctor(signal),
     },
     {
       id: "deployed",
       kind: "check",
       title: "no stack has a pending change",
-      proves: "the deployed stacks match the repository, so a later deploy changes nothing",
-      normal: "every plan is empty",
+      normal: "Every plan is empty",
       checkCommands: STACK_IDS.map((stack) => commands.diff(stack)),
-      otherwise: ["Deploy that stack, or revert the change in the environment file.", commands.run],
       async perform({ clients, signal }) {
         const plans = new Map(await clients.plans(signal));
         for (const stack of STACK_IDS) if (!plans.has(stack)) plans.set(stack, { problem: "not planned" });
@@ -67,20 +61,16 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
       id: "data",
       kind: "check",
       title: "the data was moved, and legacy uses the same Convex",
-      proves: "both sides write to one Convex, so neither cutover nor rollback loses rows",
-      normal: "the data-move gate passes, legacy uses the platform's CONVEX_URL, and the move's snapshot is intact",
+      normal: "The data move has finished, so legacy and Nomad write to one Convex",
       checkCommands: [commands.moveStatus],
-      otherwise: [commands.move, "Restart any legacy process that has a different CONVEX_URL.", commands.run],
       perform: (context) => checkDataMoved(context, settings),
     },
     {
       id: "smoke",
       kind: "check",
       title: "Nomad's API, frontend and RL service respond with fresh data",
-      proves: "the platform works before it receives traffic",
-      normal: "every check passes",
+      normal: "Every check passes",
       checkCommands: [commands.smoke],
-      otherwise: ["Apply the fix that the failed check prints.", commands.run],
       acceptable: true,
       perform: ({ clients, signal }) => clients.smoke("nomad", signal),
     },
@@ -88,12 +78,9 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
       id: "feeds",
       kind: "check",
       title: "every pair has every feed",
-      proves: "the live feeds have no gap above the limit, and the candles reach back `coverage.history`",
       normal:
-        "every feed has recent rows. The command may still exit with 1 for stale funding or for gaps between candles. " +
-        "Those do not fail this step, because Nomad's worker fills them after the handover",
+        "Every feed has recent rows, and the candles reach back `coverage.history`. Stale funding and gaps between candles fail the command but not the step, because Nomad's worker fills them later",
       checkCommands: [commands.coverage],
-      otherwise: [commands.backfill, commands.run],
       acceptable: true,
       perform: ({ clients, signal }) => clients.feeds(signal),
     },
@@ -102,10 +89,8 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
       kind: "change",
       upkeep: true,
       title: "legacy's start script starts no worker",
-      proves: "neither the script nor Bun starts a second worker in legacy's checkout",
-      normal: "the [worker guard](../guides/legacy-guard.md) is installed, and refuses a stand-in for the worker",
+      normal: "The [worker guard](../guides/legacy.md#the-worker-guard) is installed",
       checkCommands: [commands.seeLegacyWorker],
-      otherwise: ["Follow the guide for the kind of start that is not refused.", commands.run, orRollBack],
       acceptable: true,
       preview: async () =>
         Object.entries(WORKER_GUARD_FILES).map(([path, what]) => `+ ${settings.legacyCheckout}/${path}: ${what}`),
@@ -115,10 +100,9 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
       id: "stop-legacy-worker",
       kind: "change",
       title: "the legacy worker is stopped",
-      proves: "legacy no longer ingests data or reconciles orders",
-      normal: "the process in the pid file has exited, and no other worker runs from the checkout",
+      normal: "No worker runs from legacy's checkout",
       checkCommands: [commands.seeLegacyWorker],
-      otherwise: ["Identify each reported process, then stop it manually.", commands.run, orRollBack],
+      otherwise: "identify each reported process, and stop it by hand",
       downtime: settings.handoverDowntime,
       perform: (context) => stopLegacyWorker(context, settings),
     },
@@ -126,10 +110,8 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
       id: "give-worker",
       kind: "change",
       title: "the worker is handed over to Nomad",
-      proves: "Nomad's worker holds the lease",
-      normal: "it acquires the lease within seconds",
+      normal: "Nomad's worker acquires the lease within seconds",
       checkCommands: [commands.lease],
-      otherwise: [commands.why, orRollBack],
       downtime: settings.handoverDowntime,
       perform: async ({ clients, signal }) =>
         convertHandoverResultToOutcome(
@@ -141,10 +123,9 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
       id: "one-writer",
       kind: "check",
       title: "exactly one worker runs, and it is Nomad's",
-      proves: "nothing is ingested or reconciled twice",
-      normal: "allocations, lease, process lists and exchange connections all show one worker",
+      normal: "Exactly one worker runs",
       checkCommands: [commands.lease, commands.seeLegacyWorker],
-      otherwise: [`Roll back immediately: \`${commands.rollBack}\``],
+      otherwise: "**roll back immediately**",
       perform: async ({ clients }) =>
         checkExactlyOneWorkerRuns(await clients.workers(), "nomad", await clients.lease.holder(), settings),
     },
@@ -152,10 +133,8 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
       id: "coverage",
       kind: "check",
       title: "no candle or funding rate is missing",
-      proves: "the history that strategies read is complete, apart from the exchange's own holes",
-      normal: `Nomad's worker fills legacy's gaps within minutes. The step waits until no gap has closed for ${BACKFILL_STALL_TIMEOUT}`,
+      normal: `Nomad's worker fills legacy's gaps within minutes. The step gives up when no gap has closed for ${BACKFILL_STALL_TIMEOUT}`,
       checkCommands: [commands.coverage],
-      otherwise: ["Follow the advice below the coverage report.", commands.run, orRollBack],
       acceptable: true,
       perform: waitForMarketDataBackfill,
     },
@@ -164,10 +143,9 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
       id: "switch-traffic",
       kind: "change",
       title: "the gateway routes traffic to Nomad",
-      proves: "only Nomad's services serve requests",
-      normal: "every request reaches Nomad and succeeds",
+      normal: "Every request reaches Nomad and succeeds",
       checkCommands: [commands.status],
-      otherwise: [commands.rollBack],
+      otherwise: "roll back",
       async perform(context) {
         await context.clients.setSwitch("traffic", "nomad");
         const outcome = await checkTrafficSwitchTookEffect(context, "nomad", settings);
@@ -187,10 +165,9 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
       id: "open-sections",
       kind: "change",
       title: "the Gold and Crypto sections are open",
-      proves: "their pages serve the market catalog's pairs",
-      normal: "every route responds, and every pair is listed",
+      normal: "Both sections respond, and list every pair",
       checkCommands: [commands.sections],
-      otherwise: ["Compare the frontend image's pairs with the environment's market catalog.", orRollBack],
+      otherwise: "compare the frontend image's pairs with `markets`",
       async perform({ clients, signal }) {
         await clients.setSwitch("sections", "open");
         return pollUntil(
@@ -204,26 +181,16 @@ export function buildForwardCutoverSteps(settings: CutoverSettings): readonly Cu
       id: "watch",
       kind: "check",
       title: `no rollback trigger fails for ${settings.watch.toString()}`,
-      proves: "the platform is stable under normal load, with legacy on standby",
-      normal: `the worker runs with fresh data (failover budget: ${WORKER_DOWNTIME_BUDGET_TEXT}), its rows equal the exchange's, every trigger passes, and the guardian writes regularly`,
+      normal: "The platform stays healthy for [the whole watch](#what-the-watch-requires)",
       checkCommands: [commands.status],
-      otherwise: [
-        `If a trigger failed: \`${commands.rollBack}\``,
-        "If rows differ from the exchange's, see [Known faults of the app](../reference/app-faults.md).",
-        "If the guardian is silent, check the job `gvfx-guardian`.",
-        `If the failover budget is exceeded: \`${commands.why}\``,
-        commands.run,
-      ],
       perform: (context) => watchPlatformHealth(context, settings),
     },
     {
       id: "retire-legacy",
       kind: "change",
       title: "legacy's API and frontend are stopped",
-      proves: "legacy is unused, but can be restarted",
-      normal: "traffic, worker and data pass a final check, then legacy stops with no failed request",
+      normal: "Legacy's API and frontend stop, and no request fails. A rollback can still restart them",
       checkCommands: [commands.status, commands.seeLegacyWorker],
-      otherwise: [commands.run, orRollBack],
       async perform(context) {
         // Recheck the traffic, the worker and its data before retiring legacy. If this step is resumed after an
         // interruption, the preceding monitoring step ("watch") is not repeated, and its result may be stale.

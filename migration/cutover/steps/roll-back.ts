@@ -19,10 +19,8 @@ export function buildCutoverRollbackSteps(settings: CutoverSettings): readonly C
       id: "take-worker",
       kind: "change",
       title: "Nomad's worker is stopped",
-      proves: "Nomad no longer ingests data or reconciles orders",
-      normal: "the lease is released within seconds",
+      normal: "Nomad's worker releases the lease within seconds",
       checkCommands: [commands.lease],
-      otherwise: [commands.why, commands.rollBack],
       async perform({ clients, signal, claim }) {
         // If Consul already assigns the worker to legacy, leave that assignment: clearing it would stop the only
         // running worker.
@@ -42,11 +40,10 @@ export function buildCutoverRollbackSteps(settings: CutoverSettings): readonly C
       kind: "change",
       restoresLegacy: true,
       title: "the legacy worker runs",
-      proves: "legacy ingests data and reconciles orders again",
       normal:
-        "the [worker guard](../guides/legacy-guard.md) is removed, and the worker's process appears within seconds",
+        "The [worker guard](../guides/legacy.md#the-worker-guard) is removed, and legacy's worker starts within seconds",
       checkCommands: [commands.seeLegacyWorker, commands.lease],
-      otherwise: ["Check its log on the legacy host.", commands.rollBack],
+      otherwise: "read its log on the legacy host",
       downtime: settings.handoverDowntime,
       preview: async () => [
         `- the worker guard in ${settings.legacyCheckout}: its additions to ${Object.keys(WORKER_GUARD_FILES).join(", ")}`,
@@ -77,10 +74,9 @@ export function buildCutoverRollbackSteps(settings: CutoverSettings): readonly C
       kind: "change",
       restoresLegacy: true,
       title: "legacy's API and frontend run",
-      proves: "legacy can serve traffic",
-      normal: "both respond",
+      normal: "Legacy's API and frontend respond",
       checkCommands: [`${commands.smoke} --side legacy`],
-      otherwise: ["Check their logs on the legacy host.", commands.rollBack],
+      otherwise: "read their logs on the legacy host",
       async perform({ clients, signal }) {
         await clients.legacy.start("api");
         await clients.legacy.start("frontend");
@@ -92,14 +88,10 @@ export function buildCutoverRollbackSteps(settings: CutoverSettings): readonly C
       kind: "change",
       restoresLegacy: true,
       title: "the gateway routes traffic to legacy",
-      proves: "only legacy serves requests",
-      normal: "every request reaches legacy and succeeds",
+      normal: "Every request reaches legacy",
       checkCommands: [commands.status],
-      otherwise: [
-        "Check the job `gvfx-gateway` on both nodes.",
-        "If a node is down, legacy already has the worker and the traffic, but this check fails until the node recovers or is replaced.",
-        commands.rollBack,
-      ],
+      otherwise:
+        "check the job `gvfx-gateway` on both app nodes. While an app node is down, this step fails although legacy already has the traffic",
       async perform(context) {
         const { clients } = context;
         await clients.recordWatch("none");
@@ -112,20 +104,16 @@ export function buildCutoverRollbackSteps(settings: CutoverSettings): readonly C
       id: UNDO_DATA_MOVE_STEP,
       kind: "change",
       title: "the data move is undone (only with --data)",
-      proves: "legacy writes to its own Convex again",
-      normal: "writes since the move are exported to a file, then discarded; trading stays halted",
+      normal: "This step runs only with `--data`. Legacy writes to its own Convex again",
       checkCommands: [commands.moveStatus],
-      otherwise: [commands.rollBack],
       perform: ({ clients, signal, claim }) => clients.undoDataMove(signal, claim),
     },
     {
       id: "legacy-serves",
       kind: "check",
       title: "legacy serves traffic, and exactly one worker runs",
-      proves: "the cutover is fully reverted",
-      normal: "only legacy's worker runs, and every request reaches legacy",
+      normal: "Only legacy's worker runs",
       checkCommands: [commands.lease, commands.seeLegacyWorker],
-      otherwise: [commands.rollBack],
       async perform(context) {
         const landed = await checkTrafficSwitchTookEffect(context, "legacy", settings);
         if (landed.verdict !== "pass") return landed;

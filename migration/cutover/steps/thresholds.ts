@@ -12,11 +12,9 @@ export const buildThresholdsStep = ({ commands }: CutoverSettings): CutoverStepD
   kind: "change",
   upkeep: true,
   title: "the app's freshness thresholds are set",
-  proves: "the app does not pause its agent between two polls of a healthy feed",
-  normal:
-    "[four thresholds](../guides/app.md#the-agent) of each ingested pair are raised, unless you have stored one. A rollback keeps them",
+  normal: "Each pair's [four thresholds](../guides/app.md#the-agent) are raised, unless you have stored your own",
   checkCommands: [commands.status],
-  otherwise: ["Set them on the frontend's page `/rl-data-sources`.", commands.run],
+  otherwise: "set them in the frontend, at `/rl-data-sources`",
   acceptable: true,
   async preview(clients) {
     const { thresholds } = clients();

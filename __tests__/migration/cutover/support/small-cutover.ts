@@ -19,7 +19,7 @@ export class Clients {
   }
 }
 
-const text = { proves: "it", normal: "well", checkCommands: [], otherwise: [] };
+const text = { normal: "well", checkCommands: [] };
 const check = (id: string): CutoverStepDefinition<Clients> => ({
   id,
   kind: "check",
