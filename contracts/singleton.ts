@@ -7,8 +7,8 @@ import { LONGEST_REQUEST_DURATION } from "./http";
 import { Duration } from "./units";
 
 /**
- * Minimum safety margin of the timing constraints in docs/design/worker.md. It covers clock error, machine load and
- * unforeseen delays.
+ * Minimum safety margin of the timing constraints in runtime/worker-lease/README.md. It covers clock error, machine
+ * load and unforeseen delays.
  */
 export const MIN_TIMING_MARGIN = Duration.seconds(1);
 
@@ -16,7 +16,6 @@ export const MIN_TIMING_MARGIN = Duration.seconds(1);
 export const MIN_CONSUL_SESSION_TTL = Duration.seconds(10);
 /**
  * Consul invalidates an unrenewed session after twice its TTL (agent/structs/structs.go, SessionTTLMultiplier).
- * Measured: 20.0 to 20.2 s for a TTL of 10 s.
  */
 export const SESSION_TTL_MULTIPLE = 2;
 /**
@@ -45,15 +44,12 @@ export const MAX_OVERDUE_HEARTBEAT_RETRY_DELAY = Duration.seconds(2);
  * resetHeartbeatTimer).
  */
 export const MAX_HEARTBEAT_TTL_MULTIPLE = 2;
-/**
- * Time allowed for Nomad's servers to elect a new leader. Measured: at most 3.1 s in 2 runs, including the start of an
- * allocation.
- */
+/** Time allowed for Nomad's servers to elect a new leader, which takes them about 3 s. */
 export const NOMAD_ELECTION_ALLOWANCE = Duration.seconds(5);
 
 /**
- * Time allowed for a replacement worker to be placed, start its container and write its first rows. Measured in the
- * lab: 10 s after killing a node, including the detection of its loss.
+ * Time allowed for a replacement worker to be placed, start its container and write its first rows. A busy machine can
+ * exceed it, which lengthens the gap but cannot cause an overlap.
  */
 export const WORKER_START_ALLOWANCE = Duration.seconds(5);
 /**
@@ -69,7 +65,7 @@ export const MAX_WORKER_DOWNTIME = Duration.seconds(45);
 
 /**
  * Guaranteed limits on the time without a worker (gap) or with two (overlap) in the failure drill's scenarios. The ids
- * match those in docs/reference/drill.md.
+ * match those in docs/reference/measured.md.
  */
 export const WORKER_FAILOVER_GUARANTEES: readonly {
   readonly id: string;

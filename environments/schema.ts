@@ -74,15 +74,13 @@ export const environmentSchema = z.strictObject({
   images: imagesSchema,
   /** Tailnet port of `<key>`. */
   ports: portsSchema,
-  /**
-   * Origins and host names under which the app may be used. If omitted, only the built-in ones.
-   */
+  /** Further origins of the app. If omitted, none. */
   gateway: gatewaySchema.optional(),
   /** Number of `<key>` allocations. */
   replicas: replicasSchema,
   /**
-   * Pins the RL service to one app node, for its memory or GPU (which Docker must expose to containers). If
-   * omitted, replicas spread over both.
+   * Pins the RL service to one app node, for its memory or GPU (which Docker must expose). If omitted, replicas spread
+   * over both.
    */
   rlServiceNode: machineName("server-2").optional(),
   rollout: rolloutSchema,
@@ -99,43 +97,30 @@ export const environmentSchema = z.strictObject({
    * them again. If omitted, they are kept.
    */
   marketDataRetention: duration("30d").optional(),
-  /**
-   * Whether the platform works around the app's market data bugs, listed in docs/reference/app-faults.md. If omitted,
-   * true.
-   */
+  /** Works around the app's market data bugs (docs/reference/app-faults.md). If omitted, true. */
   marketDataCorrections: withExample(z.boolean(), false).optional(),
   /**
-   * Whether the worker rewrites stored market data that differs from the exchange's, and fills its gaps
-   * (docs/guides/backfill.md). The data is compared with the exchange's in either case. If omitted, true.
+   * Rewrites stored market data that differs from the exchange's, and fills its gaps (docs/guides/backfill.md). The
+   * comparison runs in either case. If omitted, true.
    */
   marketDataRepair: withExample(z.boolean(), false).optional(),
   /**
-   * The comparison of the app's positions with the exchange's (docs/guides/trading.md#positions). If omitted, every symbol is
-   * compared.
+   * Compares the app's positions with the exchange's (docs/guides/trading.md#positions). If omitted, for every symbol.
    */
   positions: z
     .strictObject({
-      /**
-       * Whether to compare the app's trading positions with the exchange's. If false, the platform never reads the
-       * exchange account. If omitted, true.
-       */
+      /** If false, the platform never reads the exchange account. If omitted, true. */
       compare: withExample(z.boolean(), false).optional(),
-      /**
-       * Symbols that you trade by hand. Their positions are neither shown nor compared with the app's. If omitted,
-       * none.
-       */
+      /** Symbols that you trade by hand. Their positions are neither shown nor compared. If omitted, none. */
       exclude: withExample(z.array(z.string().regex(/^[A-Z0-9]+-?USD[TC]$/, "must be a symbol such as ETH-USDT")), [
         "ETH-USDT",
       ]).optional(),
     })
     .optional(),
   coverage: marketDataCoverageSchema,
-  /** Extra environment variables for `<key>`, validated against the app's contract. */
+  /** Environment variables for `<key>`, validated against the app's contract. */
   tuning: tuningSchema,
-  /**
-   * Declares app settings, secrets and jobs beyond those that the platform already knows (contracts/env.ts). If
-   * omitted, none.
-   */
+  /** Declares further settings, secrets and jobs of the app. If omitted, none. */
   app: appSchema.optional(),
   /** Your own long-running services, by name. Each runs as `gvfx-svc-NAME`. If omitted, none. */
   services: servicesSchema.optional(),
@@ -144,13 +129,13 @@ export const environmentSchema = z.strictObject({
   /** The guardrails that a job may break. If omitted, none. */
   waivers: waiversSchema.optional(),
   dataPlane: dataPlaneSchema,
-  /** Enables Prometheus, the metrics page and metric alerts. If omitted, no metrics are collected. */
+  /** Enables Prometheus, the dashboard and metric alerts. If omitted, none. */
   metrics: metricsSchema.optional(),
   backend: terraformBackendSchema,
   alerts: alertsSchema,
   /**
-   * The safeguards that you go without, each with your reason. The data move and the cutover refuse to start without
-   * any other. If omitted, none is declined.
+   * The safeguards that you go without, each with your reason. The data move and the cutover require all others. If
+   * omitted, none.
    */
   declined: declinedSchema.optional(),
   legacy: legacyHostSchema,

@@ -1,7 +1,8 @@
 import { readFileSync } from "node:fs";
 import { drillTimingMarginsSchema } from "../../lab/docs/worker";
 import { html } from "../../scripts/deploy/preview/page/html";
-import { renderDrillPage, readLastDrillResults } from "../../lab/docs/drill";
+import { renderDrillPage, renderMeasurementsPage, readLastDrillResults } from "../../lab/docs/drill";
+import { environment } from "../jobs/support/example-environment";
 import { verdictTitle } from "../../lab/drills/report/overview";
 import { summarizeDrillReport, serializeReportSummary, serializeFullReport } from "../../lab/drills/report/json";
 import { assignTimelineLanes, workerNodeNames } from "../../lab/drills/report/lanes";
@@ -254,7 +255,7 @@ describe("JSON output", () => {
     ]);
   });
 
-  test("docs/drill.json is the report without per-run data, and docs/reference/drill.md documents every field", () => {
+  test("docs/drill.json is the report without per-run data, and lab/drills/README.md documents every field", () => {
     const record = JSON.parse(serializeReportSummary(report)) as Record<string, unknown>;
     expect(record).not.toHaveProperty("runs");
     expect(drillTimingMarginsSchema.parse(record).margins["dead-after"]).toEqual({
@@ -262,7 +263,7 @@ describe("JSON output", () => {
       of: 10_000,
       samples: 6,
     });
-    const reference = readFileSync("docs/reference/drill.md", "utf8");
+    const reference = readFileSync("lab/drills/README.md", "utf8");
     for (const field of [
       ...Object.keys(record),
       ...Object.keys(report.runs[0]),
@@ -282,15 +283,25 @@ describe("the drill summary in docs/", () => {
     expect(text).toMatch(/\(100 ms\)[^\n]*double/);
   });
 
-  test("is inserted between the markers of docs/reference/drill.md, which keeps its figures if there is no drill record", () => {
-    const page = readFileSync("docs/reference/drill.md", "utf8");
-    const made = renderDrillPage(page, summarizeDrillReport(report));
+  test("is inserted between the markers of lab/drills/README.md, which keeps its figures if there is no drill record", () => {
+    const page = readFileSync("lab/drills/README.md", "utf8");
+    const made = renderDrillPage(page, environment, summarizeDrillReport(report));
     expect(made).toContain("**86.5 s**");
-    expect(renderDrillPage(made, undefined)).toBe(made);
-    expect(renderDrillPage(page, undefined)).not.toContain("**86.5 s**");
-    expect(() => renderDrillPage("# A page", undefined)).toThrow(/^docs\/reference\/drill\.md .*"<!-- .*"/);
+    expect(renderDrillPage(made, environment, undefined)).toBe(made);
+    expect(renderDrillPage(page, environment, undefined)).not.toContain("**86.5 s**");
+    expect(() => renderDrillPage("# A page", environment, undefined)).toThrow(/^lab\/drills\/README\.md .*"<!-- .*"/);
     expect(readLastDrillResults("docs/no-such-drill.json")).toBeUndefined();
     expect(() => readLastDrillResults("package.json")).toThrow(/^package\.json .* undefined, .* 1,/);
+    expect(made).toContain("8.61 s against 10 s (6 samples)");
+    const malformed = { ...summarizeDrillReport(report), margins: { "take-over": { measuredMs: "33 s" } } };
+    expect(() => renderDrillPage(page, environment, malformed as never)).toThrow();
+  });
+
+  test("is summed up in the measurements, which keep their figures if there is no drill record", () => {
+    const page = readFileSync("docs/reference/measured.md", "utf8");
+    const made = renderMeasurementsPage(page, environment, summarizeDrillReport(report));
+    expect(made).toMatch(/^\| \*\*Longest overlap of two workers in \d faults.*\*\* \| [\d.]+ m?s; 86\.5 s \|$/m);
+    expect(renderMeasurementsPage(made, environment, undefined)).toBe(made);
   });
 });
 

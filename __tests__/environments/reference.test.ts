@@ -1,4 +1,8 @@
 import { join } from "node:path";
+import { runInThisContext } from "node:vm";
+import { production } from "../../environments/example";
+import { parseEnvironment } from "../../environments/parse";
+import { renderEnvironmentPage, SECTION_EXAMPLES } from "../../lab/docs/environment-page";
 import { buildEnvironmentFieldRows } from "../../lab/docs/reference-environment";
 import {
   findFieldComments,
@@ -46,4 +50,35 @@ test.each([
   ["resources.gateway", "object", '`{"cpuMhz":200, "memory":"128MiB"}`'],
 ])("the environment reference lists the field %s with the type %s and the default %s", (path, type, value) => {
   expect(rows.find((row) => row.path === path)).toMatchObject({ type, default: value });
+});
+
+test.each([
+  ["vultr.reason", /Vultr/],
+  ["tailnet.reason", /^Why the tailnet/],
+  ["lease.fallback.reason", /^Why the fallback/],
+])("%s has its own description, although other objects have the same field names", (path, description) => {
+  expect(rows.find((row) => row.path === path)?.description).toMatch(description);
+});
+
+describe("the page", () => {
+  const page = renderEnvironmentPage(join(__dirname, "..", ".."));
+
+  test("names every field", () => {
+    const isNamed = (path: string): boolean => {
+      const [, parent, key] = /^(?:(.*)\.)?([^.]+)$/.exec(path)!;
+      const sharedEntry = page.split("\n").find((line) => line.startsWith(`- \`${parent}.<key>\``));
+      return page.includes(`\`${path}\``) || Boolean(sharedEntry?.includes(`\`${key}\``));
+    };
+    expect(rows.map(({ path }) => path).filter((path) => !isNamed(path))).toEqual([]);
+  });
+
+  test("keeps the anchor of a guide inside its link", () => {
+    expect(page).toMatch(/\]\(\.\.\/guides\/[\w-]+\.md#[\w-]+\)/);
+    expect(page).not.toMatch(/\.md\)#/);
+  });
+
+  test.each(Object.entries(SECTION_EXAMPLES))("opens the section %s with a valid example", (section, example) => {
+    const value: unknown = JSON.parse(JSON.stringify(runInThisContext(`(${example})`)));
+    expect(() => parseEnvironment("production", { ...production, [section]: value })).not.toThrow();
+  });
 });

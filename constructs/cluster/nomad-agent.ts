@@ -94,8 +94,8 @@ export function nomadAgentConfig(env: Environment, node: ClusterNode, nodes: rea
     },
     // A client detects an unresponsive server within the RPC keep-alive interval plus the write timeout, 40 s by
     // default. That is too slow to reach another server within the heartbeat grace, so healthy nodes would be marked
-    // down (`silent-server` in docs/design/worker.md). HashiCorp advises keeping the defaults, but Raft's 0.5 s leader
-    // lease is already stricter.
+    // down (`silent-server` in runtime/worker-lease/README.md). HashiCorp advises keeping the defaults, but Raft's
+    // 0.5 s leader lease is already stricter.
     rpc: {
       keep_alive_interval: `${nomad.rpcKeepAliveInterval}`,
       connection_write_timeout: `${nomad.rpcConnectionWriteTimeout}`,
@@ -144,13 +144,13 @@ function serverBlock({ nomad }: Environment, nodes: readonly ClusterNode[]): Age
     bootstrap_expect: nodes.length,
     server_join: { retry_join: nodes.map((n) => n.address), retry_interval: `${RETRY_JOIN_INTERVAL}` },
     // Nomad marks a node down after it has sent no heartbeat for heartbeatGrace plus one to two times minHeartbeatTtl
-    // (see `detection` in docs/design/worker.md).
+    // (see `detection` in runtime/worker-lease/README.md).
     min_heartbeat_ttl: `${nomad.minHeartbeatTtl}`,
     heartbeat_grace: `${nomad.heartbeatGrace}`,
     // How long a new leader waits for each node's heartbeat. The default of five minutes would delay replacing a worker
     // whose node is down. 15 s is too short: after a ten-minute loss of quorum in a test, a healthy node had not
     // retried its heartbeat in time, and its worker was restarted. See `detection-leader` and `failover-retry` in
-    // docs/design/worker.md.
+    // runtime/worker-lease/README.md.
     failover_heartbeat_ttl: `${nomad.failoverHeartbeatTtl}`,
     // Keep finished evaluations and deployments, so that a failure can be diagnosed after a night or a weekend.
     // By default they are garbage-collected after an hour.

@@ -1,7 +1,7 @@
 #!/bin/bash
 # The gateway task's main process. It runs HAProxy, and syncs HAProxy's switches with the map file whenever the file
 # changes, and also once a second. Unlike a script that runs once per change, this recovers from a failed attempt.
-# It uses the admin socket instead of a reload: a reload failed 3 to 16 requests in each measured run, the socket none.
+# It uses the admin socket instead of a reload, because a reload fails some of the requests in flight.
 #
 # SIGUSR1 drains: HAProxy stops accepting connections, and the script exits when HAProxy does.
 # SIGTERM and SIGINT stop it without draining. The script exits with HAProxy's status.

@@ -104,13 +104,12 @@ function resolversSection(): string {
   nameserver node "\${GVFX_DNS}:53"
   accepted_payload_size 8192
   # Resolve every second and cache for one, so a new allocation is used within two seconds.
-  # Measured: 0 of 6,690 requests failed while backends were replaced.
   timeout resolve 1s
   timeout retry 1s
   hold valid 1s
   hold obsolete 0s
   # Keep the last records while Consul is unavailable. Health checks still remove dead servers.
-  # Measured during a 60 s Consul stall: 5,704 of 13,546 requests failed with the defaults, 0 of 13,170 with these.
+  # With the defaults, HAProxy drops healthy servers when Consul stalls, and requests fail.
   hold timeout 24h
   hold refused 24h
   hold other 24h`;
@@ -145,7 +144,7 @@ function defaultsSection(env: Environment): string {
   retries 3
   # A refused connection carried no request, so it is retried for any method. The other conditions can repeat
   # a request, so each frontend disables them for unsafe methods. Retrying reads on another replica masks a version
-  # that fails half of its requests. Measured in a lab rollout: 27 of 100 reads failed without retries, 1 with them.
+  # that fails half of its requests.
   retry-on conn-failure empty-response response-timeout 500 502 503 504
   default-server check inter 1s fall 2 rise 1 resolvers consul resolve-prefer ipv4 init-addr none`;
 }

@@ -141,7 +141,7 @@ export const workerRequiresLeaseRule: JobRule = {
   rule:
     "The worker runs under this repository's lease program, started directly under an init process and stopped " +
     "with SIGTERM. It uses its namespace's keys, its role's token, " +
-    "and timings that satisfy docs/design/worker.md",
+    "and timings that satisfy runtime/worker-lease/README.md",
   waivable: false,
   defects: [
     "the worker's program without the lease",

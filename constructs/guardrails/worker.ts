@@ -42,8 +42,8 @@ const runsWorker = (task: UnvalidatedTask): boolean => namesEntryPoint([task, li
 const MULTI_RUN_BLOCKS = ["Periodic", "ParameterizedJob", "Multiregion"];
 
 /**
- * Checks the worker's disconnect policy. LostAfter and StopOnClientAfter are forbidden: in measurements, replacement
- * took 5 to 20 s longer with them, and losing the Nomad leader stopped a healthy worker.
+ * Checks the worker's disconnect policy. LostAfter and StopOnClientAfter are forbidden: they delay the
+ * replacement, and let the loss of the Nomad leader stop a healthy worker.
  */
 function disconnectViolation({ Disconnect }: UnvalidatedGroup): string | false {
   if (!Disconnect)

@@ -98,7 +98,7 @@ export function guardianJob(env: Environment, lock: ImageLock): JobSpec {
           ...buildTaskVaultSettings(env, JOBS.guardian),
           readsConsul: true,
           callsNomad: true,
-          // Measured with Bun 1.4: 59 MiB after 60 rounds of checks. Memory is bounded, because the guardian keeps only
+          // The reservation is about twice what the guardian uses. Its memory is bounded, because it keeps only
           // the samples in each rollback trigger's time window.
           resources: { cpuMhz: 100, memory: Size.mebibytes(128), memoryMax: Size.mebibytes(256) },
           killSignal: "SIGTERM",

@@ -5,8 +5,7 @@ import type { DisconnectPolicy, ReschedulePolicy, RestartPolicy, UpdatePolicy } 
 
 /**
  * Delay between deregistering a service and sending the stop signal. The gateway queries Consul every second and caches
- * the result for one more, and five seconds cover both. Measured: 0 of 6,690 requests failed while backends were
- * replaced.
+ * the result for one more, and five seconds cover both.
  */
 export const SHUTDOWN_DELAY = Duration.seconds(5);
 

@@ -47,7 +47,7 @@ export function workerJob(env: Environment, lock: ImageLock): JobSpec {
       `restarted after ${RESTART_DELAY}, and rescheduled without limit after ${MAX_FAILURES_PER_MINUTE} failures in a minute: ` +
       `the lease keeps it a singleton, and a minute without ingestion is a gap; kill timeout ${killTimeout}: ` +
       `the worker's ${env.lease.stopGrace}, the kill and releasing the lease; shutdown delay 1 s: nobody calls it; ` +
-      `no stop_on_client_after, no lost_after: both measured worse`,
+      `no stop_on_client_after, no lost_after: both delay the replacement`,
     contentHashes: { variables: variablesHash(variables) },
     group: {
       kind: "singleton",

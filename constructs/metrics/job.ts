@@ -117,8 +117,8 @@ function prometheusTask(env: Environment, lock: ImageLock): TaskSpec {
       ...Object.entries(files).map(([name, text]) => literalTemplate(name, text)),
     ],
     readsConsul: true,
-    // Prometheus and the exporter are limited to 256 MiB in total. Measured: 91 MiB and 15 MiB, plus 10 MiB for
-    // the guard proxy of each.
+    // Prometheus and the exporter are limited to 256 MiB in total, about twice what they use together with their
+    // guard proxies.
     resources: { cpuMhz: PROMETHEUS_CPU_MHZ, memory: Size.mebibytes(128), memoryMax: Size.mebibytes(192) },
   });
 }

@@ -4,8 +4,8 @@ import { tailnetAddress } from "./fields";
 
 export const nomadAdoptionSchema = z.strictObject({
   /**
-   * Tailnet addresses of the cluster's other clients. They keep their configuration and their access to the servers.
-   * They have no certificate, so any entry requires `declined.nomadRpcTls`.
+   * Tailnet addresses of the cluster's other clients, which stay unchanged. They have no certificate, so any entry
+   * requires `declined.nomadRpcTls`.
    */
   clients: z.array(tailnetAddress("100.64.0.14")),
 });

@@ -7,15 +7,12 @@ import { count, duration, urlOrSecret, nonEmpty, size, withExample } from "./fie
 const disabledSnapshotSchema = (reason: string) =>
   z.strictObject({
     permitted: z.literal(false),
-    /** Why backups may not include a snapshot of this cluster. */
+    /** Why snapshots are not permitted. */
     reason: nonEmpty(reason),
   });
 
 export const backupSchema = z.strictObject({
-  /**
-   * Time between backup runs, which store the continuous backup (WAL and new objects) and copy it to S3: 5m, 6m or 10m.
-   * The RPO for losing both app nodes is this interval plus the duration of one run (docs/guides/backup.md).
-   */
+  /** Time between backup runs: 5m, 6m or 10m. The RPO for losing both app nodes is this interval plus one run. */
   interval: duration("10m"),
   /** Backup age that triggers an alert. At least twice `interval` plus 10m, so that one failed run does not alert. */
   lateAfter: duration("30m"),
@@ -24,38 +21,28 @@ export const backupSchema = z.strictObject({
   /** Point-in-time recovery window. At least `baseEvery`. */
   keepWal: duration("7d"),
   /**
-   * Maximum WAL that Postgres retains while the backup's WAL receiver is stopped (`max_slot_wal_keep_size`). Beyond it,
-   * the WAL chain breaks and a new base backup is taken.
+   * WAL that Postgres retains for a stopped backup (`max_slot_wal_keep_size`). Beyond it, a new base backup is taken.
    */
   maxSlotWal: size("4GiB"),
-  /** Age of the continuous backup's newest recovery point that triggers an alert. */
+  /** Age of the newest recovery point that triggers an alert. */
   maxLag: duration("2m"),
-  /**
-   * Number of recent base backups to keep among those that have no continuous WAL backup. Must be at least one day
-   * divided by `interval`.
-   */
+  /** Recent base backups to keep among those without continuous WAL. Must be at least one day divided by `interval`. */
   keepLast: count(144),
   /** Daily base backups to keep. */
   keepDaily: count(14),
   /** Weekly base backups to keep. */
   keepWeekly: count(8),
-  /**
-   * How long the object store keeps deleted objects, in whole days, so that a slow backup can still copy them and a
-   * deletion can be undone.
-   */
+  /** Whole days for which deleted objects are kept, for slow backups and undeletion. */
   objectRetention: duration("30d"),
-  /** Time between repository integrity checks. Each reads part of the data. */
+  /** Time between partial integrity checks of the repository. */
   checkEvery: duration("24h"),
-  /**
-   * Time between test restores (rehearsals) from S3, each of which downloads a whole backup. The local repository gets
-   * a test restore after every base backup.
-   */
+  /** Time between test restores from S3, each a full download. Local test restores follow every base backup. */
   rehearseS3Every: duration("7d"),
-  /** CPU limit of a restore rehearsal, in MHz. Nomad reserves it on the backup node while one runs. */
+  /** CPU limit and reservation of a test restore, in MHz. */
   rehearsalCpuMhz: withExample(z.number().int().min(100), 500),
   /**
-   * Off-site copy in S3-compatible storage. Requires the secrets `BACKUP_S3_KEY_ID` and
-   * `BACKUP_S3_SECRET_KEY`. If omitted, there is no off-site copy.
+   * Off-site copy in S3-compatible storage. Requires the secrets `BACKUP_S3_KEY_ID` and `BACKUP_S3_SECRET_KEY`. If
+   * omitted, none.
    */
   s3: z
     .strictObject({
@@ -72,32 +59,25 @@ export const backupSchema = z.strictObject({
       ),
       /** Region of the bucket. */
       region: withExample(z.string().regex(/^[a-z0-9-]+$/, "must be the name of a region"), "us-east-1"),
-      /**
-       * Maximum upload rate to S3, per second, so that trading orders keep enough bandwidth. At least 256KiB. If
-       * omitted, unlimited.
-       */
+      /** Upload limit, which leaves bandwidth for orders. At least 256KiB. If omitted, unlimited. */
       uploadPerSecond: size("1MiB")
         .refine(({ bytes }) => bytes >= 256 * 1_024, "must be at least 256KiB, or a short run uploads nothing")
         .optional(),
     })
     .optional(),
-  /**
-   * URL of a dead man's switch, which gets a heartbeat after each successful backup run. If omitted, no heartbeat is
-   * sent.
-   */
+  /** Dead man's switch, called after each successful backup run. If omitted, none. */
   deadManUrl: urlOrSecret("BACKUP_DEAD_MAN_URL").optional(),
   clusterSnapshots: z.strictObject({
     consul: z.discriminatedUnion("permitted", [
       z.strictObject({
         /**
-         * Adds a Consul snapshot to each backup, alongside Nomad's. Requires the secret `CONSUL_SNAPSHOT_TOKEN`, a
-         * token with ACL write access.
+         * Adds a Consul snapshot to each backup. Requires the secret `CONSUL_SNAPSHOT_TOKEN`, with ACL write access.
          */
         permitted: z.literal(true),
       }),
       disabledSnapshotSchema("its snapshot needs a token that could do anything"),
     ]),
-    /** Vault snapshots, for integrated storage only. If omitted, none is taken. */
+    /** Vault snapshots, for integrated storage only. If omitted, none. */
     vault: z
       .discriminatedUnion("permitted", [
         z.strictObject({

@@ -22,21 +22,18 @@ import {
 /** Returns the schema of a program that is installed on the nodes at an exact version. */
 const programVersionSchema = (name: string, version: string) =>
   z.strictObject({
-    /** Exact version to install. Set it with `sha256`, or a deploy of foundation is refused. */
+    /** Exact version to install. Requires its `sha256`. */
     version: semver(version),
-    /** URL of the zip archive. The default follows `version`. */
+    /** The zip archive. The default follows `version`. */
     url: url(`https://releases.hashicorp.com/${name}/${version}/${name}_${version}_linux_amd64.zip`),
-    /** SHA-256 of the archive, verified before unpacking. */
+    /** SHA-256 of the archive. */
     sha256: sha256(),
   });
 
 export const versionsSchema = z.strictObject({
   nomad: programVersionSchema("nomad", PINNED_VERSIONS.nomad),
   consul: programVersionSchema("consul", PINNED_VERSIONS.consul),
-  /**
-   * Tailscale package version for the third Nomad server (witness), if Vultr creates it. A deploy upgrades an older
-   * version.
-   */
+  /** Tailscale version of a witness that Vultr creates. A deploy upgrades an older version. */
   tailscale: semver(PINNED_VERSIONS.tailscale),
 });
 
@@ -49,7 +46,7 @@ export const sshSchema = z.strictObject({
   host: nonEmpty("127.0.0.1").optional(),
   /**
    * The machine's public SSH host key. Terraform checks only one key type, preferring ECDSA, then RSA, then Ed25519.
-   * Omit it in a sandbox and for a third Nomad server (witness) that Vultr creates.
+   * Omit it in a sandbox and for a witness that Vultr creates.
    * @default required
    */
   hostKey: withExample(
@@ -66,14 +63,14 @@ export const sshSchema = z.strictObject({
 export const appNodeSchema = z.strictObject({
   /** Node name in Nomad and Consul. */
   name: machineName("server-1"),
-  /** Full tailnet device name, used to tag the node. */
+  /** Full tailnet device name. */
   tailnetName: nonEmpty("server-1.example-tailnet.ts.net"),
   /** Tailnet IPv4 address. */
   tailnetAddress: tailnetAddress("100.64.0.11"),
   /** SSH login. */
   ssh: sshSchema,
   reserved: z.strictObject({
-    /** CPU withheld from jobs for the Nomad server and the OS, in MHz. */
+    /** CPU withheld from jobs, in MHz. */
     cpuMhz: count(1000),
     /** Memory withheld from jobs. */
     memory: size("1GiB"),
@@ -92,10 +89,7 @@ export const witnessSchema = z.strictObject({
   name: machineName("witness"),
   /** Tailnet address of the third Nomad server (witness). Omit it only if Vultr creates that machine. */
   tailnetAddress: tailnetAddress("100.64.0.13").optional(),
-  /**
-   * Full tailnet device name of an existing witness (the third Nomad server), used to tag it. If omitted, its tags are
-   * unchanged.
-   */
+  /** Full tailnet device name, used to tag an existing witness. If omitted, its tags are unchanged. */
   tailnetName: nonEmpty("witness.example-tailnet.ts.net").optional(),
   /** SSH login. */
   ssh: sshSchema,
@@ -109,10 +103,7 @@ export const vultrSchema = z.discriminatedUnion("enabled", [
     plan: withExample(z.string().regex(/^v[a-z0-9]+(-[a-z0-9]+)+$/, "must be a Vultr plan id"), "vc2-1c-2gb"),
     /** Vultr region id. */
     region: dnsLabel("fra"),
-    /**
-     * Operating system of the Vultr instance, exactly as Vultr lists it. A change takes effect only when the instance
-     * is recreated.
-     */
+    /** Operating system, exactly as Vultr lists it. A change affects only a recreated instance. */
     os: nonEmpty("Debian 12 x64 (bookworm)"),
     /** Public keys that may log in over the tailnet. */
     sshAuthorizedKeys: z
@@ -135,27 +126,24 @@ export const nomadSchema = z.strictObject({
   datacenter: nomadDatacenter("dc1"),
   /** Namespace of the platform's jobs and variables. */
   namespace: dnsLabel("gvfx"),
-  /** Data directory of the agents. */
+  /** Nomad's data directory. */
   dataDir: nonEmpty("/var/lib/nomad"),
-  /** Configuration directory of the agents. */
+  /** Nomad's configuration directory. */
   configDir: nonEmpty("/etc/nomad.d"),
   /**
-   * Minimum heartbeat TTL. A node is marked down after one to two TTLs plus `heartbeatGrace`. Constrained by the lease
-   * timings (docs/design/worker.md).
+   * Minimum heartbeat TTL. A node is marked down after one to two TTLs plus `heartbeatGrace`. The lease's timings
+   * constrain it.
    */
   minHeartbeatTtl: duration("5s"),
-  /** Added to the heartbeat TTL before a node is marked down. */
+  /** Added to the heartbeat TTL. */
   heartbeatGrace: duration("6s"),
-  /**
-   * Heartbeat TTL after a leader election. Must exceed the 30s that a client may back off when there is no
-   * leader.
-   */
+  /** Heartbeat TTL after a leader election. Must exceed a client's longest backoff, 30s. */
   failoverHeartbeatTtl: duration("31s"),
   /** Time between RPC keepalives. */
   rpcKeepAliveInterval: duration("1s"),
   /** RPC write timeout. An unresponsive peer is detected within this plus `rpcKeepAliveInterval`. */
   rpcConnectionWriteTimeout: duration("2s"),
-  /** Validity of Nomad's CA. Must exceed `certificateValidity`. */
+  /** Validity of the CA. Must exceed `certificateValidity`. */
   caValidity: duration("3650d"),
   /** Validity of node certificates. */
   certificateValidity: duration("365d"),
@@ -164,8 +152,8 @@ export const nomadSchema = z.strictObject({
   /** Records the key generations in use. `gvfx rotate` writes it; commit it. */
   rotationFile: nonEmpty("environments/production.rotation.json"),
   /**
-   * Path of Nomad's public CA certificate. `gvfx ca` writes the file; commit it. The other stacks can then plan without
-   * reading the foundation stack's state, which contains secrets.
+   * Nomad's public CA certificate. `gvfx ca` writes it; commit it. Other stacks then need not read foundation's state,
+   * which contains secrets.
    */
   caFile: nonEmpty("environments/production.ca.pem"),
   /**
@@ -181,9 +169,7 @@ export const nomadSchema = z.strictObject({
 export const consulSchema = z.strictObject({
   /** Consul's HTTP API, for Terraform and the CLI. */
   address: url("https://100.64.0.21:8501"),
-  /**
-   * Tailnet addresses of the existing Consul servers. A node listed here keeps its own Consul agent and configuration.
-   */
+  /** Tailnet addresses of the existing Consul servers. A listed node keeps its Consul agent. */
   servers: z.array(tailnetAddress("100.64.0.21")).min(1),
   /**
    * Nodes that already run a Consul client agent, which is left unchanged.
@@ -206,11 +192,11 @@ export const consulSchema = z.strictObject({
   caFile: nonEmpty("/etc/consul.d/ca.pem"),
   /** Path on the nodes of the cluster's base64 gossip key. */
   gossipKeyFile: nonEmpty("/etc/consul.d/gossip.key"),
-  /** Set it if the Consul servers require client certificates, issued by `auto_encrypt`. @default false */
+  /** Requests client certificates through `auto_encrypt`. @default false */
   autoEncrypt: z.boolean().optional(),
-  /** Configuration directory of the agents that foundation installs. */
+  /** Configuration directory of the installed Consul agents. */
   configDir: nonEmpty("/etc/consul.d"),
-  /** Data directory of the installed agents. */
+  /** Data directory of the installed Consul agents. */
   dataDir: nonEmpty("/var/lib/consul"),
   /** Upstream DNS servers for names outside `domain`. */
   recursors: z.array(withExample(z.ipv4(), "100.100.100.100")).min(1),
@@ -239,8 +225,8 @@ export const vaultSchema = z.strictObject({
     "gvfx",
   ),
   /**
-   * Whether the Vault KV mount already exists, in which case the foundation stack never changes or removes it. If
-   * false, that stack creates the mount, and a deploy fails if a mount that it did not create is at that path.
+   * Uses an existing KV mount, and never changes or removes it. If false, foundation creates the mount, and refuses an
+   * existing one.
    * @default false
    */
   existingKvMount: z.boolean().optional(),
@@ -248,7 +234,7 @@ export const vaultSchema = z.strictObject({
   namespace: nonEmpty("admin/trading").optional(),
   /** Path of the JWT auth method for Nomad workloads. */
   authPath: dnsLabel("jwt-nomad"),
-  /** Path on the nodes of Vault's CA certificate. If omitted, the system's CAs are used. */
+  /** Path on the nodes of Vault's CA certificate. If omitted, the system's CAs. */
   caFile: nonEmpty("/etc/nomad.d/vault-ca.pem").optional(),
   /** Renewal period of a task's Vault token. */
   tokenPeriod: duration("30m"),

@@ -28,10 +28,7 @@ export const marketDataCoverageSchema = z.strictObject({
       .refine((all) => new Set(all).size === all.length, "names an interval twice"),
     ["1m", "1h"],
   ),
-  /**
-   * Time window checked for gaps in the market data feeds that cannot be backfilled. The worker must have been running
-   * during it.
-   */
+  /** Window checked for gaps in feeds that cannot be backfilled. The worker must have run throughout. */
   live: duration("15m"),
   /** Longest allowed gap in `<key>`, including the time since its last row. */
   maxSilence: z.strictObject(maxSilenceFields),

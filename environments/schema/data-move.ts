@@ -10,10 +10,7 @@ const checkoutPathSchema = (example: string) =>
   );
 
 export const dataMoveSchema = z.strictObject({
-  /**
-   * Source of the app's Convex functions and schema, which an export does not include. If omitted, a data move
-   * requires `--app-source`.
-   */
+  /** Source of the app's Convex functions, which exports lack. If omitted, a data move requires `--app-source`. */
   app: z
     .discriminatedUnion("from", [
       z.strictObject({
@@ -45,42 +42,33 @@ export const dataMoveSchema = z.strictObject({
   convexUrl: url("http://gvfx-convex.service.consul:3210"),
   /** Files in the legacy checkout that may set `CONVEX_URL`, highest precedence first. */
   envFiles: withExample(z.array(checkoutPathSchema("backend/.env")).min(1), ["backend/.env", ".env.local"]),
-  /** Free disk space required for exports, both on the operator's machine and on the legacy host. */
+  /** Free disk space required on your computer and the legacy host. */
   room: size("20GiB"),
-  /**
-   * Time allowed for open orders to settle after the app's kill switch is turned on, before the legacy app is stopped.
-   */
+  /** Time for open orders to settle before legacy is stopped. */
   ordersWithin: duration("10m"),
   /** Time from SIGTERM to SIGKILL for legacy processes. At least `lease.stopGrace` plus 7s. */
   stopGrace: duration("40s"),
   /**
-   * How long legacy's Convex must stay unchanged after the processes that write to it are stopped. To detect a process
-   * that is still running, it must exceed that process's shortest scheduler interval.
+   * How long legacy's Convex must stay unchanged after its writers stop. Must exceed a forgotten writer's shortest
+   * interval to detect it.
    */
   quietFor: duration("75s"),
-  /** Time allowed for the restarted worker to begin an ingestion run in the platform's Convex. */
+  /** Time for the restarted worker to begin ingesting. */
   writesWithin: duration("5m"),
-  /** Tables that must not become empty in the move. The report lists them. */
+  /** Tables that must not become empty in the move. */
   criticalTables: withExample(
     z.array(withExample(z.string().regex(/^[a-zA-Z][a-zA-Z0-9_]*$/, "must be the name of a Convex table"), "trades")),
     ["trades", "model_artifacts"],
   ),
   /**
-   * Archives Convex's `bingx_*` tables on the app nodes instead of importing them, which shortens the data move's
-   * downtime. Requires market data in Postgres. If omitted, they are archived if the app reads market data from Postgres
-   * on both the legacy host and the platform.
+   * Archives Convex's `bingx_*` tables instead of importing them, which shortens the halt. Requires market data in
+   * Postgres. If omitted, true where both legacy and the platform read it there.
    */
   archiveMarketData: z.boolean().optional(),
-  /**
-   * The legacy host's Postgres database, if it holds trading or market data. If omitted, the data move is refused while
-   * a `TIMESCALE_*` setting enables that database.
-   */
+  /** Legacy's Postgres database. If omitted, the data move is refused while a `TIMESCALE_*` setting enables it. */
   timescale: z
     .strictObject({
-      /**
-       * Host in legacy's `TIMESCALE_URL`. Host, port and database must match it, so that no other database is
-       * moved.
-       */
+      /** Host in legacy's `TIMESCALE_URL`. Host, port and database must match that URL. */
       host: nonEmpty("127.0.0.1"),
       /** Port in `TIMESCALE_URL`. */
       port: portNumber(5432),

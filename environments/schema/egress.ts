@@ -4,18 +4,14 @@ import { tailnetAddress, url, withExample } from "./fields";
 
 export const egressSchema = z.strictObject({
   /**
-   * Tailscale exit nodes for the API and the worker, in order of preference. Each is a tailnet address, or `"witness"`
-   * for the third Nomad server, which the foundation stack then configures as an exit node. If omitted, nodes connect
-   * directly.
+   * Tailscale exit nodes for the API and the worker, in order of preference. Each is a tailnet address, or `"witness"`,
+   * which foundation then configures. If omitted, nodes connect directly.
    */
   exitNodes: z
     .array(withExample(z.union([z.literal("witness"), tailnetAddress("100.64.0.13")]), "witness"))
     .min(1)
     .optional(),
-  /**
-   * Public IP addresses on the allowlist of the exchange API key. The worker runs only while its public address is one
-   * of them.
-   */
+  /** Public IP addresses on the exchange key's allowlist. The worker runs only from one of them. */
   addresses: z.array(withExample(z.ipv4(), "198.51.100.7")).min(1),
   /**
    * URLs that return the caller's public IP, queried six times a minute. The check fails only if most answers are not

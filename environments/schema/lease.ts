@@ -6,15 +6,15 @@ import { duration, nonEmpty } from "./fields";
 export const leaseSchema = z.strictObject({
   /** Consul session TTL. Consul invalidates the session twice this long after the last renewal. */
   ttl: duration("10s"),
-  /** How long Consul withholds the lock after a session is invalidated without releasing it. */
+  /** How long Consul withholds an expired session's lock. */
   lockDelay: duration("12s"),
   /** Time between renewals, or between lease checks in standby. */
   renewEvery: duration("1s"),
-  /** Timeout of one lease request to Consul, including the attempts at all Consul endpoints. */
+  /** Timeout of one lease request, across all Consul endpoints. */
   requestTimeout: duration("3s"),
-  /** Time from sending the last successful renewal until the worker gets SIGTERM. */
+  /** Time from sending the last successful renewal until SIGTERM. */
   terminateAfter: duration("8s"),
-  /** Time from the last lease renewal until all worker processes are killed. */
+  /** Time from the last renewal until SIGKILL. */
   killAfter: duration("9s"),
   /** Time from the last renewal until the worker must be confirmed dead. */
   deadAfter: duration("10s"),
@@ -22,10 +22,7 @@ export const leaseSchema = z.strictObject({
   stopGrace: duration("20s"),
   fallback: z.discriminatedUnion("enabled", [
     z.strictObject({
-      /**
-       * Falls back to the Consul servers when the local agent does not respond, so that the worker survives an
-       * agent failure.
-       */
+      /** Renews through the Consul servers while the node's Consul agent is down. */
       enabled: z.literal(true),
       /**
        * CA certificate of the Consul servers, embedded in the job (`file` is not for real machines). Omit it only if

@@ -17,7 +17,7 @@ import { hostName } from "./host";
 
 export const terraformBackendSchema = z.discriminatedUnion("kind", [
   z.strictObject({
-    /** Where Terraform state is stored: local files or HCP Terraform. */
+    /** Stores Terraform state in local files or HCP Terraform. */
     kind: z.literal("local"),
     /** Directory of the state files, which contain secrets (docs/guides/deploy.md#terraform-state). */
     folder: nonEmpty(".gvfx/state"),
@@ -38,15 +38,14 @@ export const terraformBackendSchema = z.discriminatedUnion("kind", [
 export const alertsSchema = z.strictObject({
   /** Webhook for alerts: HTTPS, or HTTP to a tailnet address. A URL with a key must be a `{ secret }`. */
   destination: urlOrSecret("ALERT_URL"),
-  /** Payload format. If omitted, it is detected from the destination's host, falling back to `"json"`. */
+  /** Payload format. If omitted, detected from the destination's host, or else `"json"`. */
   format: z.enum(["json", "slack", "discord", "telegram", "ntfy", "pagerduty"]).optional(),
-  /** Dead man's switch for the guardian's heartbeat. If omitted, no heartbeat is sent. */
+  /** Dead man's switch for the guardian's heartbeat. If omitted, none. */
   deadManUrl: urlOrSecret("DEAD_MAN_URL").optional(),
-  /** Heartbeat period that the receiver expects. The guardian sends twice per period. */
+  /** Period that the switch expects. The guardian sends twice per period. */
   deadManInterval: duration("60s"),
   /**
-   * Time between the reminders of an unresolved critical alert. A warning repeats daily, or at this interval if it is
-   * longer.
+   * Time between reminders of a critical alert. Warnings repeat daily, unless this is longer.
    * @default "1h"
    */
   repeatInterval: duration("1h")
@@ -61,7 +60,7 @@ const command = (example: string) => nonEmpty(example);
 
 export const legacyHostSchema = z.strictObject({
   host: z.strictObject({
-    /** The app node that also runs the legacy app. Omit it if the legacy app has its own machine. */
+    /** The app node that also runs legacy. Omit it if legacy has its own machine. */
     node: machineName("server-1").optional(),
     /** Tailnet address of the legacy host. */
     tailnetAddress: tailnetAddress("100.64.0.31"),
@@ -70,7 +69,7 @@ export const legacyHostSchema = z.strictObject({
   }),
   /** Port of legacy's `<key>`. */
   ports: z.strictObject({ frontend: portNumber(3000), api: portNumber(8787), rlService: portNumber(9101) }),
-  /** Path of the app's checkout, absolute or relative to the SSH user's home. Commands run there. */
+  /** The app's checkout, absolute or relative to the SSH user's home. Commands run there. */
   checkout: nonEmpty("/home/trader/tv-goldviewfx"),
   pidFiles: z.strictObject({
     /** PID file of the API, relative to the checkout. */
@@ -79,22 +78,19 @@ export const legacyHostSchema = z.strictObject({
     worker: nonEmpty(".pids/backend-jobs.pid"),
   }),
   commands: z.strictObject({
-    /** Command to start any stopped backend process. Used only without `startApi`. */
+    /** Starts any stopped backend process. Used only without `startApi`. */
     start: command("scripts/daemonize-backend.sh start"),
-    /**
-     * Command that starts only the legacy worker. The default runs it under the Consul lease if the app's own start
-     * script does.
-     */
+    /** Starts only the worker. The default uses the lease if the app's start script does. */
     startWorker: command("scripts/start-worker.sh"),
     /** Starts the frontend. */
     startFrontend: command("systemctl --user start gvfx-frontend"),
     /** Stops the frontend. The default requires `lsof`. */
     stopFrontend: command("systemctl --user stop gvfx-frontend"),
-    /** Stops the worker. If omitted, the process in its PID file is verified and sent SIGTERM. */
+    /** Stops the worker. If omitted, its PID file's process gets SIGTERM. */
     stopWorker: command("systemctl --user stop gvfx-worker").optional(),
-    /** Command that starts only the legacy API. Without it, the `start` command is run instead, after `startWorker`. */
+    /** Starts only the API. Without it, `start` runs after `startWorker`. */
     startApi: command("systemctl --user start gvfx-api").optional(),
-    /** Stops the API. If omitted, the process in its PID file is verified and sent SIGTERM. */
+    /** Stops the API. If omitted, its PID file's process gets SIGTERM. */
     stopApi: command("systemctl --user stop gvfx-api").optional(),
     /** Prints an admin key for legacy's Convex as its last line. If it fails, the key of `npx convex dev` is used. */
     convexAdminKey: command("docker compose exec -T convex-backend ./generate_admin_key.sh").optional(),
@@ -103,15 +99,15 @@ export const legacyHostSchema = z.strictObject({
   convexUrl: url("http://100.64.0.31:3210"),
   /**
    * Keys of legacy's env files whose values may differ on the platform. Any other difference fails the cutover's
-   * preflight. If omitted, none is accepted.
+   * preflight. If omitted, none.
    */
   acceptedDifferences: withExample(
     z.array(withExample(z.string().regex(/^[\w.-]+$/, "must be an environment key, without its value"), "TZ")),
     ["TZ"],
   ).optional(),
   /**
-   * Permanently retires the legacy host, and revokes its Consul token for the worker's lease. Requires that the
-   * monitoring period after the cutover (`cutover.watch`) is complete.
+   * Permanently retires the legacy host, and revokes its Consul token for the worker's lease. Requires a completed
+   * `cutover.watch`.
    */
   retired: z.boolean(),
 });
@@ -121,33 +117,27 @@ export const legacyHostSchema = z.strictObject({
  */
 const rollbackTriggerSchema = (threshold: number) =>
   z.strictObject({
-    /** Sliding window over which the trigger is evaluated. */
+    /** The trigger's sliding window. */
     window: duration("5m"),
     /** Count or ratio that fires the trigger. */
     threshold: withExample(z.number().nonnegative(), threshold),
-    /** Minimum number of samples in the window for the rollback trigger to pass or fail. */
+    /** Samples needed for a verdict. */
     minimumSamples: count(5),
-    /** Result of the rollback trigger when too few samples contain data. */
+    /** Verdict when too few samples contain data. */
     missingData: withExample(z.enum(["fail", "inconclusive"]), "inconclusive"),
   });
 
 export const cutoverSchema = z.strictObject({
-  /**
-   * How long the rollback triggers must be monitored after the cutover. The legacy host can be retired only after this
-   * period.
-   */
+  /** How long the rollback triggers are monitored before legacy can be retired. */
   watch: duration("48h"),
-  /** Requests sent through the gateways to verify a traffic switch. All must reach the new destination. */
+  /** Requests that must all reach the new destination after a traffic switch. */
   trafficRequests: count(200),
   /** Highest accepted ratio of p95 latency to the baseline (`gvfx perf`). */
   perfAtMostRatio: withExample(z.number().positive(), 1.5),
-  /**
-   * Response to a rollback trigger that fires: `"advise"` only alerts; `"act"` also moves the worker and the traffic
-   * off Nomad.
-   */
+  /** When a rollback trigger fires, `"advise"` only alerts; `"act"` also moves the worker and the traffic off Nomad. */
   guardianMode: withExample(z.enum(["advise", "act"]), "advise"),
   rollback: z.strictObject({
-    /** Rollback trigger: overlapping runs of the app's data source monitor, which indicate two workers. */
+    /** Rollback trigger: signs of two workers. */
     duplicateIngestionRuns: rollbackTriggerSchema(1),
     /** Rollback trigger: failed Convex writes that remain unresolved. */
     unresolvedConvexWriteFailures: rollbackTriggerSchema(5),

@@ -18,7 +18,7 @@ const waiverSchema = z.strictObject({
   rule: nonEmpty("known-fields"),
   /** ID of the job. */
   job: nonEmpty("gvfx-rl-service"),
-  /** Why the job may break the rule. Plans, reviews and the preview show it. */
+  /** Why the job may break the rule. */
   reason: withExample(
     z.string().regex(/^(?=.*[\p{L}\p{N}])\P{Cc}+$/u, "must say, in one line, why the job may break the rule"),
     "trains on the GPU",

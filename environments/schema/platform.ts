@@ -44,7 +44,7 @@ export const imagesSchema = z.strictObject({
    */
   lockFile: nonEmpty("images.lock.json").optional(),
   /**
-   * Total size of the container images on a node. `gvfx doctor` requires disk space for two versions of them.
+   * Total size of a node's images. `gvfx doctor` requires space for two versions.
    * @default "10GiB"
    */
   expectedSize: size("10GiB").optional(),
@@ -59,7 +59,7 @@ export const imagesSchema = z.strictObject({
   minioClient: repository("pgsty/silo"),
   haproxy: repository("haproxy"),
   restic: repository("restic/restic"),
-  /** Image repository for the guardian and the backup's programs. The image needs `bun` and `/bin/sh`. */
+  /** Image repository for the guardian and the backup. Needs `bun` and `/bin/sh`. */
   runtime: repository(RUNTIME_IMAGE.image).prefault(RUNTIME_IMAGE.image),
   prometheus: repository(METRICS_IMAGES.prometheus.image).prefault(METRICS_IMAGES.prometheus.image),
   postgresExporter: repository(METRICS_IMAGES.postgresExporter.image).prefault(METRICS_IMAGES.postgresExporter.image),
@@ -102,8 +102,8 @@ export const resourcesSchema = z.strictObject({
 /** Settings for deploying a new version of a job. */
 export const rolloutSchema = z.strictObject({
   /**
-   * Time for an allocation to become healthy, image pull included, before the deployment fails and reverts.
-   * Must exceed 30s. Postgres, the object store, Convex, the backup stream, Prometheus and the RL service get at least 5m.
+   * Time to pull and become healthy before a deployment reverts. Must exceed 30s. Postgres, the object store, Convex,
+   * the backup stream, Prometheus and the RL service get at least 5m.
    */
   healthyDeadline: duration("5m"),
   /** How long `gvfx release` watches the gateways' error rate after the deploy. At least 30s. */
@@ -143,16 +143,14 @@ export const marketsSchema = z.strictObject({
 
 export const binanceSchema = z.strictObject({
   /**
-   * Time between runs of the Binance backfill, which fetches missing data back to the first day of the history. Must
-   * divide an hour or a day evenly. Runs never overlap.
+   * Time between runs of the backfill, which covers Binance's whole history. Must divide an hour or a day evenly. Runs
+   * never overlap.
    */
   backfillEvery: duration("5m"),
 });
 
 export const metricsSchema = z.strictObject({
-  /**
-   * Port of the metrics page, which runs on the app node that is not the data node. Only operators can reach it.
-   */
+  /** Port of the dashboard on the backup node, for operators only. */
   port: portNumber(9090),
   /** Metrics retention. */
   keep: duration("30d"),
@@ -172,36 +170,29 @@ export const tuningSchema = z.strictObject({
 });
 
 export const dataPlaneSchema = z.strictObject({
-  /** The data node: the app node that holds the Postgres and the object store volumes. */
+  /** The app node that holds Postgres and the object store. */
   node: machineName("server-1"),
   /**
-   * Disables the guard against empty volumes, which usually indicate the wrong disk. Set it for one deploy
-   * only: a first boot without `gvfx deploy`, or to start over with no data.
+   * Accepts empty volumes, which usually indicate the wrong disk. Set it for one deploy only: a first boot without
+   * `gvfx deploy`, or a fresh start.
    */
   initializeEmptyVolumes: z.boolean(),
   /**
-   * Size of the data after the data move, from which `doctor` derives the free disk space that it requires.
+   * Size of the moved data, for `doctor`'s check of disk space.
    * @default "5GiB"
    */
   expectedSize: size("5GiB").optional(),
   /** Convex instance name. It also names Convex's Postgres database. */
   convexInstance: dnsLabel("tv-goldviewfx"),
   /**
-   * Origins whose pages may use Convex, such as its own web UI. Such a page can read and change all of Convex's data.
-   * Convex also answers under their host names, so list a DNS alias of Convex here too. A change restarts Convex.
-   * If omitted, Convex refuses every browser.
+   * Web origins that may read and change all of Convex's data, such as its dashboard. List any DNS alias of Convex too.
+   * A change restarts Convex. If omitted, Convex refuses every browser.
    */
   convexAllowedOrigins: gatewaySchema.shape.allowedOrigins.optional(),
   postgres: z.strictObject({
-    /**
-     * Postgres's `max_connections`. Must cover all connection pools in `dataPlane.postgres`, with the API's counted
-     * twice for a canary deployment.
-     */
+    /** Postgres's `max_connections`. Must cover all pools, with the API's counted twice for canaries. */
     maxConnections: count(100),
-    /**
-     * Size of Convex's Postgres connection pool. Convex's own default, 128, exceeds Postgres's default
-     * `max_connections`.
-     */
+    /** Convex's connection pool. Its own default, 128, exceeds `max_connections`. */
     convexPool: count(48),
     /** `TIMESCALE_POOL_MAX` of each API allocation and the worker. */
     appPool: count(4),

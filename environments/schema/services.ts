@@ -21,15 +21,15 @@ const serviceSchema = z.strictObject({
   appImage: withExample(z.enum(APP_IMAGE_ROLES), "backend").optional(),
   /** Program and arguments, passed to the image's entrypoint without a shell. If omitted, the image's own. */
   command: withExample(z.array(z.string()).min(1), ["redis-server", "--appendonly", "yes"]).optional(),
-  /** TCP port in the container. If omitted, the service has no port and no Consul name. */
+  /** TCP port in the container. If omitted, the service has no Consul name. */
   port: portNumber(6379).optional(),
-  /** Port on the node's tailnet address. If omitted, `port`. */
+  /** Tailnet port. If omitted, `port`. */
   hostPort: portNumber(16379).optional(),
   /** Who may connect, besides the platform's nodes and their jobs. If omitted, nobody. */
   reachableBy: withExample(z.array(z.enum(["operators", "users"])), ["operators"]).optional(),
   /**
-   * Path in the container of a folder that persists on the data node and is backed up. `{ path, backup: false, reason }`
-   * leaves it out of the backups. If omitted, the service keeps no data.
+   * Container path that persists on the data node and is backed up. `{ path, backup: false, reason }` leaves it out of
+   * the backups. If omitted, none.
    */
   volume: withExample(
     z.union(
@@ -42,11 +42,11 @@ const serviceSchema = z.strictObject({
     "/data",
   ).optional(),
   /**
-   * Secrets that the service receives as environment variables: the app's, or new ones. `VARIABLE:NAME` passes a secret
-   * under another name. If omitted, none.
+   * The app's secrets or new ones, passed as environment variables. `VARIABLE:NAME` passes a secret under another name.
+   * If omitted, none.
    */
   secrets: withExample(z.array(secretEntry), ["REDIS_PASSWORD"]).optional(),
-  /** Environment variables that are no secrets. If omitted, none. */
+  /** Plain environment variables. If omitted, none. */
   settings: withExample(z.record(settingName, z.string()), { LOG_LEVEL: "debug" }).optional(),
   /** Number of allocations. */
   replicas: count(1).prefault(1),

@@ -21,7 +21,7 @@ const user = (example: string): z.ZodString =>
 
 export const tailnetSchema = z.discriminatedUnion("enabled", [
   z.strictObject({
-    /** Manages the platform's tags, access rules and DNS in the tailnet. */
+    /** Manages the platform's tags, access rules and DNS. */
     enabled: z.literal(true),
     /** Tailnet name, as in the admin console. `"-"` is the tailnet of the credentials; use it with headscale too. */
     name: nonEmpty("example.com"),
@@ -43,18 +43,18 @@ export const tailnetSchema = z.discriminatedUnion("enabled", [
     /** Tag of existing exit nodes. Omit it unless `egress.exitNodes` lists an address. */
     exitNodeTag: tag("tag:exit-frankfurt").optional(),
     /**
-     * Tag of the Tailscale provider's OAuth client, so that it can apply the platform's tags and create keys.
-     * Omit it with an administrator's API key.
+     * Tag of your OAuth client, which applies the platform's tags and creates keys. Omit it with an administrator's API
+     * key.
      */
     oauthClientTag: tag("tag:automation").optional(),
     /**
-     * Tag of the ephemeral nodes that plan pull requests (docs/guides/review.md). They reach only Nomad's API.
-     * If omitted, no such access is granted.
+     * Tag of the ephemeral nodes that plan pull requests (docs/guides/review.md). They reach only Nomad's API. If
+     * omitted, none.
      */
     reviewTag: tag("tag:review").optional(),
-    /** Tag of the Consul servers. If omitted, the policy uses their addresses. */
+    /** Tag of the Consul servers. If omitted, their addresses. */
     consulTag: tag("tag:consul").optional(),
-    /** Tag of the Vault servers. If omitted, the policy uses their addresses. */
+    /** Tag of the Vault servers. If omitted, their addresses. */
     vaultTag: tag("tag:vault").optional(),
     /** Tag names, which your policy may already define. If omitted, they derive from `tagPrefix`. */
     tags: z

@@ -1,6 +1,6 @@
 /**
  * Inequalities between an environment's timings, which guarantee a single worker and short outages. Synth rejects an
- * environment that violates one or leaves less than its margin. docs/design/worker.md lists them.
+ * environment that violates one or leaves less than its margin. runtime/worker-lease/README.md lists them.
  */
 import { Duration } from "../../contracts/units";
 import type { ValidationFinding } from "../schema/finding";

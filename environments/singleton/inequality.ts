@@ -7,7 +7,7 @@ import type { Environment } from "../schema";
 export type LeaseAndNomadTimings = Pick<Environment, "lease" | "nomad">;
 
 export interface TimingInequality {
-  /** Identifies the inequality in messages, in docs/design/worker.md and in the drill's report. */
+  /** Identifies the inequality in messages, in runtime/worker-lease/README.md and in the drill's report. */
   readonly id: string;
   /**
    * Consequence of a violation. `safety`: two workers could run. `availability`: the worker could stop needlessly, or

@@ -1,7 +1,5 @@
 /** `gvfx docs`: generates pages of docs/ from the code, so that they cannot drift from it. */
-import { existsSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
 import { Command } from "commander";
 import { production } from "../../environments/example";
 import { parseEnvironment } from "../../environments/parse";
@@ -10,13 +8,18 @@ import type { CommandIo } from "../../scripts/command/io";
 import { EXIT_CODE, declareExitCodes } from "../../scripts/command/exit-codes";
 import { declareModes, DryRunOption } from "../../scripts/command/modes";
 import { replaceFile } from "../../scripts/systems/replace-file";
-import { DRILL_PAGE_PATH, copyPreviousDrillMeasurements, readLastDrillResults, renderDrillPage } from "./drill";
-import { renderFoundationPage, type TerraformStackJson } from "./foundation";
+import {
+  DRILL_PAGE_PATH,
+  MEASUREMENTS_PAGE_PATH,
+  readLastDrillResults,
+  renderDrillPage,
+  renderMeasurementsPage,
+} from "./drill";
 import { renderGuardrailsPage } from "./guardrails";
 import { COMMANDS_PAGE_PATH, renderCommandsPage } from "./reference-commands";
 import { CONTRACTS_PAGE_PATH, renderContractsPage } from "./reference-contracts";
 import { README_PAGE_PATH, renderReadmePage } from "./readme";
-import { WORKER_PAGE_PATH, renderWorkerPage } from "./worker";
+import { LEASE_TIMINGS_PAGE_PATH, renderLeaseTimingsPage } from "./worker";
 import type { GeneratedDocsPage } from "./page";
 import { renderMigrationRunbooks } from "./migration/runbooks";
 
@@ -27,36 +30,25 @@ const productionExample = () => parseEnvironment("production", production);
  * from the operator's environments.
  */
 export async function generateDocsPages(program: Command): Promise<GeneratedDocsPage[]> {
-  // Imported lazily, so that other commands load neither cdktf nor the parser that reads the schema's source files.
-  const { synthesize } = await import("../../synth");
-  const { ENVIRONMENT_PAGE_PATH: ENVIRONMENT_PAGE, renderEnvironmentPage: environmentPage } =
-    await import("./reference-environment");
+  // Imported lazily, so that other commands do not load the parser that reads the schema's source files.
+  const { ENVIRONMENT_PAGE_PATH, renderEnvironmentPage } = await import("./environment-page");
   const env = productionExample();
   const record = readLastDrillResults();
-  const worker = renderWorkerPage(env, record);
-  const outdir = mkdtempSync(join(tmpdir(), "gvfx-docs-"));
-  try {
-    synthesize(env, outdir);
-    const foundation = JSON.parse(
-      readFileSync(join(outdir, "stacks", "foundation", "cdk.tf.json"), "utf8"),
-    ) as TerraformStackJson;
-    return [
-      { file: "docs/reference/guardrails.md", text: renderGuardrailsPage() },
-      { file: "docs/reference/foundation.md", text: renderFoundationPage(foundation) },
-      { file: README_PAGE_PATH, text: renderReadmePage() },
-      {
-        file: WORKER_PAGE_PATH,
-        text: record ? worker : copyPreviousDrillMeasurements(worker, readFileSync(WORKER_PAGE_PATH, "utf8")),
-      },
-      { file: DRILL_PAGE_PATH, text: renderDrillPage(readFileSync(DRILL_PAGE_PATH, "utf8"), record) },
-      { file: ENVIRONMENT_PAGE, text: environmentPage(".") },
-      { file: CONTRACTS_PAGE_PATH, text: renderContractsPage(env) },
-      { file: COMMANDS_PAGE_PATH, text: renderCommandsPage(program) },
-      ...renderMigrationRunbooks(env),
-    ];
-  } finally {
-    rmSync(outdir, { recursive: true, force: true });
-  }
+  const update = (file: string, render: (page: string) => string) => ({
+    file,
+    text: render(readFileSync(file, "utf8")),
+  });
+  return [
+    { file: "docs/reference/guardrails.md", text: renderGuardrailsPage() },
+    update(LEASE_TIMINGS_PAGE_PATH, (page) => renderLeaseTimingsPage(page, env)),
+    update(DRILL_PAGE_PATH, (page) => renderDrillPage(page, env, record)),
+    update(MEASUREMENTS_PAGE_PATH, (page) => renderMeasurementsPage(page, env, record)),
+    { file: README_PAGE_PATH, text: renderReadmePage() },
+    { file: ENVIRONMENT_PAGE_PATH, text: renderEnvironmentPage(".") },
+    { file: CONTRACTS_PAGE_PATH, text: renderContractsPage(env) },
+    { file: COMMANDS_PAGE_PATH, text: renderCommandsPage(program) },
+    ...renderMigrationRunbooks(env),
+  ];
 }
 
 export function docsCommand(pages: () => Promise<GeneratedDocsPage[]>, io: CommandIo = {}): Command {

@@ -1,14 +1,16 @@
 /**
- * Writes the failure drill's measurements into docs/. If no drill was recorded, the documents keep their existing
- * figures.
+ * Writes the failure drill's measurements into the measurements and the drills' README. If no drill was recorded,
+ * both keep their existing figures.
  */
 import { existsSync, readFileSync } from "node:fs";
+import type { Environment } from "../../environments/schema";
 import { renderDrillCasesTable } from "../drills/cases-table";
 import { DRILL_SUMMARY_PATH, JSON_FORMAT_VERSION, type SummarizedDrillReport } from "../drills/report/json";
-import { renderDrillSummary } from "../drills/report/markdown";
-import { replaceTablesBetweenMarkers } from "./worker";
+import { renderDrillHeadline, renderDrillSummary } from "../drills/report/markdown";
+import { drillTimingMarginsSchema, renderWorkerPageTables, replaceTablesBetweenMarkers } from "./worker";
 
-export const DRILL_PAGE_PATH = "docs/reference/drill.md";
+export const DRILL_PAGE_PATH = "lab/drills/README.md";
+export const MEASUREMENTS_PAGE_PATH = "docs/reference/measured.md";
 
 /**
  * Reads the results of the last recorded drill.
@@ -25,18 +27,28 @@ export function readLastDrillResults(file = DRILL_SUMMARY_PATH): SummarizedDrill
   return record;
 }
 
-export function renderDrillPage(page: string, record: SummarizedDrillReport | undefined): string {
-  return replaceTablesBetweenMarkers(
-    page,
-    { cases: renderDrillCasesTable(), ...(record && { results: renderDrillSummary(record) }) },
-    DRILL_PAGE_PATH,
-  );
+type DrillRecord = SummarizedDrillReport | undefined;
+
+export function renderDrillPage(page: string, example: Environment, record: DrillRecord): string {
+  const { margins } = renderMeasuredTables(page, example, record);
+  const tables = { cases: renderDrillCasesTable(), margins, ...(record && { results: renderDrillSummary(record) }) };
+  return replaceTablesBetweenMarkers(page, tables, DRILL_PAGE_PATH);
 }
 
-/**
- * Copies the drill measurements from the previous docs/design/worker.md into the regenerated page, matching table rows
- * by id.
- */
+export function renderMeasurementsPage(page: string, example: Environment, record: DrillRecord): string {
+  const { promises } = renderMeasuredTables(page, example, record);
+  const tables = { promises, ...(record && { results: renderDrillHeadline(record) }) };
+  return replaceTablesBetweenMarkers(page, tables, MEASUREMENTS_PAGE_PATH);
+}
+
+/** Renders the tables of failover times with the record's figures or, without a record, with those of `page`. */
+function renderMeasuredTables(page: string, example: Environment, record: DrillRecord) {
+  const tables = renderWorkerPageTables(example, record ? drillTimingMarginsSchema.parse(record).margins : {});
+  const fill = (table: string): string => (record ? table : copyPreviousDrillMeasurements(table, page));
+  return { promises: fill(tables.promises), margins: fill(tables.margins) };
+}
+
+/** Copies the drill's measurements from the previous text into regenerated tables, matching rows by id. */
 export function copyPreviousDrillMeasurements(page: string, previous: string): string {
   const rows = previous.matchAll(/^\| `([\w-]+)`.*\| ([^|]+ samples?\)) \|/gm);
   const measured = new Map([...rows].map(([, id, cell]) => [id, cell]));

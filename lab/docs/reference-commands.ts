@@ -1,47 +1,88 @@
-/** Generates docs/reference/commands.md: every gvfx command and its exit codes. */
+/** Generates docs/reference/commands.md: every gvfx command, its exit codes, and the claims that commands take. */
 import type { Command } from "commander";
 import { EXIT_CODE, readExitCodes } from "../../scripts/command/exit-codes";
 import { fullSubcommandName } from "../../scripts/command/invocation";
-import { DryRunOption, formatUsage, listModes } from "../../scripts/command/modes";
+import { DryRunOption, listModes } from "../../scripts/command/modes";
+import { GENERATED_PAGE_FOOTER } from "./page";
 
 export const COMMANDS_PAGE_PATH = "docs/reference/commands.md";
 
+const CLAIMS = `## Claims
+
+A command that changes the worker, data, traffic or jobs holds a *claim* in Consul, which blocks conflicting commands on every machine. Claims need the cutover operator's \`CONSUL_HTTP_TOKEN\`. \`gvfx status\` lists each claim with its state (\`claims.value\` with \`--json\`):
+
+- \`running\`: a process has renewed the claim within 13 s.
+- \`half-done\`: a data move, restore, cutover or rollback was interrupted. \`gvfx status\` prints how to resume or revert it.
+- \`stale\`: another command left the claim behind. It blocks nothing.
+
+### Deploys
+
+\`gvfx deploy\`, \`gvfx rotate\` and \`gvfx release\` hold a claim. **\`cdktf deploy\`, \`terraform apply\`, \`gvfx lab up\` and runs started in HCP Terraform neither take nor check one**, so run \`gvfx status\` before them.
+
+Every running claim except a backfill's blocks a deploy, even the cutover's watch. A half-done data move, cutover or rollback does not, because the deploy may be the fix. A half-done restore allows only foundation, cutover and the deploys in [its runbook](../runbooks/data-node-lost.md). A half-done data move or restore also blocks a release and its rollback.
+
+\`gvfx cutover roll-back\` and \`gvfx lease give legacy\` never wait for a deploy.
+
+### When your computer sleeps or goes offline
+
+While your computer sleeps, another machine can revoke your command's claim. After waking, the command continues if it still has the claim. If the claim is gone, or Consul stays unreachable for a minute, the command exits with 1 without a rollback.
+
+A script on a node keeps running during the sleep, and a local program may act for a few seconds after it.
+
+### When the claims cannot be read
+
+A data move, a cutover and \`gvfx lease give\` fail without Consul. Other commands ask for confirmation: make sure that no other procedure is in progress, then confirm or add \`--yes\`. A restore's \`--confirm\` implies \`--yes\`. Neither overrides a claim that could be read.
+
+### Planned downtime
+
+A claim alone suppresses no alert. A step that stops the worker or the data plane declares a planned downtime, which ends with the step, its process or its limit. The limit is 60 s for \`gvfx lease give\`, 3 minutes per restarted job, and 2 minutes per job in \`gvfx drill data-plane\`. \`gvfx status\` shows the limits of other steps.`;
+
 export function renderCommandsPage(program: Command): string {
   const commands = listRunnableCommands(program);
-  return `# Reference: commands
+  return `# Commands
 
-Run each as \`npm run gvfx -- ‹command›\`; \`--help\` lists its options. \`GVFX_ENV\` selects the environment.
+Run each command through npm. \`--help\` lists a command's options, and \`GVFX_ENV\` selects the environment.
 
-Without the \`--\`, npm keeps the flags. The CLI then prints the corrected line and exits with 1, except that a halt still halts.
-npm 12 itself refuses a flag that it does not know, even a halt's \`--reason\`. If npm cannot write its log, a misspelled flag or \`--only\` goes unnoticed.
-A near miss such as \`release rollback\` is refused too; release a branch of that name as \`heads/rollback\`.
+\`\`\`sh
+npm run gvfx -- status --help
+\`\`\`
 
-| exit status | meaning |
-|---|---|
-| ${EXIT_CODE.ok} | healthy, or done |
-| ${EXIT_CODE.failed} | unhealthy, or refused; for commands marked ¹, also any error |
-| ${EXIT_CODE.error} | error: the command could not run or finish |
-| ${EXIT_CODE.inconclusive} | inconclusive: no problem was found, but some checks could not run |
-| ${EXIT_CODE.interrupted} | interrupted by Ctrl-C, SIGTERM or SIGHUP |
+Without the \`--\`, npm keeps the flags for itself. The CLI then prints the corrected line and refuses, except that a halt still halts. npm 12 refuses unknown flags itself, even a halt's \`--reason\`. If npm cannot write its log, a misspelled flag or \`--only\` goes unnoticed.
 
-| command | purpose |
-|---|---|
-${commands.map(formatCommandRow).join("\n")}
+A command asks for confirmation only in a terminal, and never with \`--json\`. Otherwise it refuses, and names the flag that confirms.
+
+## Exit status
+
+Unless a command's entry says otherwise:
+
+- ${EXIT_CODE.ok}: healthy, or done.
+- ${EXIT_CODE.failed}: unhealthy, or refused. Commands marked ¹ also exit with ${EXIT_CODE.failed} after an error.
+- ${EXIT_CODE.error}: an error kept the command from finishing.
+- ${EXIT_CODE.inconclusive}: no problem was found, but some checks could not run.
+- ${EXIT_CODE.interrupted}: interrupted.
+
+## All commands
+
+${commands
+  .filter((command) => !isLabCommand(command))
+  .map(formatCommandEntry)
+  .join("\n")}
+
+The [tutorial](../guides/tutorial.md) introduces the lab, which has these commands: ${commands
+    .filter(isLabCommand)
+    .map((command) => `\`${fullSubcommandName(command)}\`${formatErrorMark(command)}`)
+    .join(", ")}.
+
+\`release rollback\` is refused as a misspelling, so release a branch of that name as \`heads/rollback\`.
 
 ## Modes
 
-A flag that the selected mode would ignore is refused before anything runs. Only \`trading halt\` refuses none: it takes them as its reason.
+Some commands have several modes, which \`--help\` lists. A command refuses a flag that the selected mode would ignore. Only \`trading halt\` takes unknown flags as its reason instead.
 
-| command | modes |
-|---|---|
-${commands.flatMap(formatModesRow).join("\n")}
+These dry runs write only caches and the files that you ask for: ${commands.flatMap(listDryRuns).join(", ")}.
 
-A dry run's clients refuse to write, except for caches and the output files that you ask for. The dry runs: ${commands.flatMap(listDryRuns).join(", ")}.
-
-## Confirmation
-
-A command asks only if standard input and output are a terminal, and never with \`--json\`. Otherwise the answer is no, and the refusal names the flag that accepts the question.
-`;
+${CLAIMS}
+${GENERATED_PAGE_FOOTER.join("\n")}`;
 }
 
 function listRunnableCommands(command: Command): Command[] {
@@ -61,10 +102,11 @@ export function hasActionHandler(command: Command): boolean {
   return Boolean((command as unknown as { _actionHandler: unknown })._actionHandler);
 }
 
-function formatModesRow(command: Command): string[] {
-  const usages = listModes(command).map((mode) => formatUsage(command, mode));
-  const modes = usages.map((usage) => (usage ? `\`${usage}\`` : "no argument"));
-  return modes.length > 1 ? [`| \`${fullSubcommandName(command)}\` | ${modes.join("<br>")} |`] : [];
+const isLabCommand = (command: Command): boolean => command.parent?.name() === "lab";
+
+function formatErrorMark(command: Command): string {
+  const { meanings, onError } = readExitCodes(command);
+  return !meanings && onError === EXIT_CODE.failed ? "¹" : "";
 }
 
 function listDryRuns(command: Command): string[] {
@@ -73,14 +115,13 @@ function listDryRuns(command: Command): string[] {
   return command.options.flatMap((option) => (option instanceof DryRunOption ? `\`${name} ${option.long}\`` : []));
 }
 
-function formatCommandRow(command: Command): string {
-  const name = fullSubcommandName(command);
+function formatCommandEntry(command: Command, index: number, commands: readonly Command[]): string {
   const given = command.registeredArguments.map((argument) =>
     argument.required ? `<${argument.name()}>` : `[${argument.name()}]`,
   );
-  const { meanings, onError } = readExitCodes(command);
-  const statuses = meanings && `Exit status: ${meanings}.`;
-  const mark = !statuses && onError === EXIT_CODE.failed ? " ¹" : "";
-  const text = [command.description().replace(/\.?$/, "."), statuses].filter(Boolean).join(" ").replaceAll("|", "\\|");
-  return `| \`${[name, ...given].join(" ").replaceAll("|", "\\|")}\`${mark} | ${text} |`;
+  const { meanings } = readExitCodes(command);
+  const twin = commands.slice(0, index).find((other) => readExitCodes(other).meanings === meanings);
+  const statuses = meanings && `Exit status: ${twin ? `as for \`${fullSubcommandName(twin)}\`` : meanings}.`;
+  const text = [command.description().replace(/\.?$/, "."), statuses].filter(Boolean).join(" ");
+  return `- \`${[fullSubcommandName(command), ...given].join(" ")}\`${formatErrorMark(command)}: ${text}`;
 }

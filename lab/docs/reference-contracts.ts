@@ -1,16 +1,13 @@
 /**
- * Generates docs/reference/contracts.md from contracts/: the names, ports, keys, secrets and variables that services
+ * Generates docs/reference/contracts.md from contracts/: the names, ports, keys and secrets that the jobs
  * share.
  */
-import { appEnvironment } from "../../constructs/jobs/app-environment";
-import { ENV_CONTRACT } from "../../contracts/env";
-import { LONG_ROUTES, WRITE_ROUTES_BY_SERVICE } from "../../contracts/http";
+import { LONG_ROUTES } from "../../contracts/http";
 import { listJobConsulServices } from "../../contracts/services";
 import { vaultRole } from "../../contracts/identity";
 import { kvPaths } from "../../contracts/kv";
 import { SECRETS, getSecretVariablePath } from "../../contracts/secrets";
 import {
-  APP_SERVICES,
   CLUSTER_PORTS,
   GATEWAY_SERVICES,
   JOBS,
@@ -36,35 +33,37 @@ export const CONTRACTS_PAGE_PATH = "docs/reference/contracts.md";
 export function renderContractsPage(env: Environment): string {
   const { namespace } = env.nomad;
   const kv = kvPaths(namespace);
-  const specs = new Map(APP_SERVICES.map((service) => [service, appEnvironment(env, service)]));
+  const formatEndpoint = (service: Parameters<typeof serviceName>[0], port: number): string =>
+    `\`${serviceName(service)}.service.${env.consul.domain}:${port}\``;
   const publicPort = { frontend: env.ports.frontend, api: env.ports.api, "rl-service": env.ports.rlService };
   return [
-    "# Reference: contracts",
+    "# Contracts",
     "",
-    "Names, ports, keys, secrets and variables that jobs share. Values are from the production example.",
+    "These are the names, ports, keys and secrets that the jobs share, with the values of the example environment.",
     "",
     "## Jobs",
     "",
-    "| job | Consul services | Vault role | host volume |",
-    "|---|---|---|---|",
-    ...Object.values(JOBS).map(
-      (job) =>
-        `| \`${job}\` | ${formatCodeList(listJobConsulServices(job))} | ` +
-        `${SECRETS.some(({ readers }) => readers.includes(job)) ? `\`${vaultRole(namespace, job)}\`` : ""} | ` +
-        `${VOLUME_JOBS.includes(job) ? `\`${hostVolume(job)}\`` : ""} |`,
-    ),
+    `The jobs are ${formatCodeList(Object.values(JOBS))}.`,
+    "",
+    `The host volumes are named after their jobs: ${formatCodeList(VOLUME_JOBS.map(hostVolume))}. ` +
+      `With Vault, a job that reads secrets has a role named like \`${vaultRole(namespace, JOBS.api)}\`.`,
+    "",
+    "A long-running job that serves requests registers in Consul under its own name, except for these:",
+    "",
+    ...Object.values(JOBS).flatMap((job) => {
+      const services = listJobConsulServices(job);
+      return services.some((service) => service !== job) ? `- \`${job}\`: ${formatCodeList(services)}` : [];
+    }),
     "",
     "## Endpoints",
     "",
-    "| name | port | served by |",
-    "|---|---|---|",
     ...GATEWAY_SERVICES.map(
       (service) =>
-        `| \`${serviceName(service)}.service.${env.consul.domain}\` | ${publicPort[service]} | each gateway, for \`${serviceName(service)}-alloc\` |`,
+        `- ${formatEndpoint(service, publicPort[service])}: the gateways, for \`${serviceName(service)}-alloc\``,
     ),
-    `| \`${serviceName("convex")}.service.${env.consul.domain}\` | ${env.ports.convex} | Convex, and its HTTP actions on ${env.ports.convexSite} |`,
-    `| \`${serviceName("postgres")}.service.${env.consul.domain}\` | ${env.ports.postgres} | Postgres |`,
-    `| \`${serviceName("objectstore")}.service.${env.consul.domain}\` | ${env.ports.objectstore} | the object store |`,
+    `- ${formatEndpoint("convex", env.ports.convex)}: Convex, with its HTTP actions on ${env.ports.convexSite}`,
+    `- ${formatEndpoint("postgres", env.ports.postgres)}: Postgres`,
+    `- ${formatEndpoint("objectstore", env.ports.objectstore)}: the object store`,
     "",
     `Cluster ports: ${Object.entries(CLUSTER_PORTS)
       .map(([name, port]) => `${name} ${port}`)
@@ -72,76 +71,58 @@ export function renderContractsPage(env: Environment): string {
     "",
     "### Write requests",
     "",
-    `The gateway never retries a write request (${GATEWAY_SERVICES.filter(
-      (service) => WRITE_ROUTES_BY_SERVICE[service].length > 0,
-    )
-      .map((service) => `${WRITE_ROUTES_BY_SERVICE[service].length} routes of ${serviceName(service)}`)
-      .join(", ")}). These routes time out after ${LONG_ROUTES[0].timeout.toString()}:`,
+    `The gateway never retries a write request. These write routes may take up to ${LONG_ROUTES[0].timeout.toString()}:`,
     "",
-    "| request | waits for | routes |",
-    "|---|---|---|",
-    ...[...groupBy(LONG_ROUTES, ({ service, method, why }) => `${method} ${service} | ${why}`)].map(
-      ([cells, routes]) => `| ${cells} | ${formatCodeList(routes.map(({ path }) => path))} |`,
+    ...[...groupBy(LONG_ROUTES, ({ service }) => service)].map(
+      ([service, routes]) => `- ${service}: ${formatCodeList(routes.map(({ path }) => formatRoute(path)))}`,
     ),
     "",
     "## Consul keys",
     "",
-    "| key | values | meaning |",
-    "|---|---|---|",
-    `| \`${kv.workerOwner}\` | ${formatCodeList(WORKER_OWNER_VALUES)} | who may run the worker |`,
-    `| \`${kv.workerLease}\` | a session lock | who holds the lease |`,
-    `| \`${kv.traffic}\` | ${formatCodeList(TRAFFIC_TARGETS)} | where the gateway routes requests |`,
-    `| \`${kv.sections}\` | ${formatCodeList(APP_SECTION_ACCESS_STATES)} | whether the section routes are open |`,
-    `| \`${kv.tradingHalt}\` | JSON with \`state\`, \`since\` and \`reason\` | the last [trading halt](../guides/trading.md#halt-and-resume-trading). Any value but a resumed record halts |`,
-    `| \`${kv.releases}\` | JSON | the app's [release history](../guides/release.md#what-is-stored) |`,
-    `| \`${kv.evidence}/…\` | a verdict | evidence for a cutover gate |`,
+    `- \`${kv.workerOwner}\` (${formatCodeList(WORKER_OWNER_VALUES)}): the side that may run the worker.`,
+    `- \`${kv.workerLease}\`: the lock that the running worker holds.`,
+    `- \`${kv.traffic}\` (${formatCodeList(TRAFFIC_TARGETS)}): where the gateways route requests.`,
+    `- \`${kv.sections}\` (${formatCodeList(APP_SECTION_ACCESS_STATES)}): whether the app's Gold and Crypto sections are served.`,
+    `- \`${kv.tradingHalt}\`: the last [trading halt](../guides/trading.md#halt-and-resume-trading), as JSON with \`state\`, \`since\` and \`reason\`. Any value but a resumed record halts trading.`,
+    `- \`${kv.releases}\`: the app's release history, as JSON.`,
+    `- \`${kv.evidence}/…\`: the verdicts that the cutover's gates read.`,
     "",
     "## Nomad variables",
     "",
-    "| path | read by |",
-    "|---|---|",
-    `| \`${MARKET_CATALOG_VARIABLE_PATH}\` | ${SERVICES_READING_MARKET_CATALOG.join(", ")} |`,
-    ...TUNABLE_SERVICES.map((service) => `| \`${getTuningVariablePath(service)}\` | ${service} |`),
-    `| \`${CUTOVER_LEDGER_PATH_PREFIX}/…\` | the cutover's ledger |`,
-    `| \`${getSecretVariablePath("…")}\` | without Vault, the readers of each [secret](#secrets) |`,
+    `- \`${MARKET_CATALOG_VARIABLE_PATH}\`: the trading pairs, for ${SERVICES_READING_MARKET_CATALOG.join(", ")}.`,
+    `- ${formatCodeList(TUNABLE_SERVICES.map((service) => getTuningVariablePath(service)))}: each service's \`tuning\`.`,
+    `- \`${CUTOVER_LEDGER_PATH_PREFIX}/…\`: the cutover's ledger.`,
+    `- \`${getSecretVariablePath("…")}\`: the secrets, unless you use Vault.`,
     "",
     "## Secrets",
     "",
-    "Paths are relative to the [secret store](../guides/secrets.md).",
+    "Each entry gives a path in the [secret store](../guides/secrets.md), the jobs that read it, and its fields. " +
+      "You supply a field unless it is marked generated or derived. Supplied fields are optional unless marked required.",
     "",
-    "| path | read by | field | origin | purpose |",
-    "|---|---|---|---|---|",
-    ...[...groupBy(SECRETS, ({ path, readers }) => `\`${path}\` | ${readers.join(", ") || "an operator"}`)].flatMap(
-      ([cells, secrets]) =>
-        secrets.map(
-          ({ field, origin, required, purpose }, index) =>
-            `| ${index === 0 ? cells : "|"} | \`${field}\` | ${origin}${required ? "" : ", optional"} | ` +
-            `${purpose.endsWith(field) ? "" : purpose} |`,
-        ),
+    ...[...groupBy(SECRETS, ({ path, readers }) => `\`${path}\` (${readers.join(", ") || "no job"})`)].map(
+      ([heading, secrets]) => `- ${heading}: ${secrets.map(formatSecret).join(", ")}`,
     ),
     "",
     "## The app's environment",
-    ...[...groupBy(ENV_CONTRACT, ({ services }) => [...services].sort().join(", "))].flatMap(([readers, entries]) => [
-      `\n### Read by ${readers}\n`,
-      "| variable | type | app's default | platform's value |",
-      "|---|---|---|---|",
-      ...entries.map(({ key, kind, required, secret, services, default: fallback }) => {
-        const type = [kind, required && "required", secret && "secret"].filter(Boolean).join(", ");
-        const sources = [...groupBy(services, (service) => formatValueSource(specs.get(service)![key]))]
-          .filter(([source]) => source !== "")
-          .map(([source, users]) => `${source}${users.length < services.length ? ` for ${users.join(", ")}` : ""}`);
-        return `| \`${key}\` | ${type} | ${fallback ? `\`${fallback}\`` : ""} | ${sources.join("; ")} |`;
-      }),
-    ]),
+    "",
+    "[contracts/env-catalog.ts](../../contracts/env-catalog.ts) lists each of the app's variables with its type, its default " +
+      "and the services that read it. The job files in [deploy/nomad](../../deploy/nomad) show the values that the platform sets. " +
+      "To change a value, use [`tuning`](environment.md#tuning).",
     "",
     "Generated from `contracts/` by `npm run docs`.",
     "",
   ].join("\n");
 }
 
-function formatValueSource(source: ReturnType<typeof appEnvironment>[string] | undefined): string {
-  if (!source || source.from === "secret") return "";
-  return source.from === "variable" ? "Nomad variable" : `\`${source.value}\``;
+function formatSecret({ field, origin, required, purpose }: (typeof SECRETS)[number]): string {
+  const mark = origin === "operator" ? required && "required" : origin;
+  const notes = [mark, !purpose.endsWith(field) && purpose].filter(Boolean);
+  return `\`${field}\`${notes.length > 0 ? ` (${notes.join("; ")})` : ""}`;
+}
+
+/** Shows a route's regular expression as a path, with `*` for one segment. */
+function formatRoute(pattern: string): string {
+  return pattern.replaceAll("[^/]+", "*").replace(/^\^|\$$/g, "");
 }
 
 function formatCodeList(values: readonly string[]): string {

@@ -1,13 +1,12 @@
-/** Generates docs/reference/environment.md, which lists every field of an environment file, from the zod schema. */
+/** Lists every field of an environment file, from the zod schema, for docs/reference/environment.md. */
 import { z } from "zod";
 import { Duration, Size } from "../../contracts/units";
 import { environmentSchema } from "../../environments/schema";
 import { defaultsFor } from "../../environments/schema/defaults";
 import { valueAtFieldPath } from "../../environments/schema/paths";
-import { groupBy } from "../../scripts/command/collections";
 import { findFieldComments, joinSortedFieldNames, readSchemaComments, type SchemaComments } from "./schema-comments";
 
-interface EnvironmentFieldRow {
+export interface EnvironmentFieldRow {
   /** Dotted path of the field, such as "nomad.certificateRenewal", "nodes[].ssh.port" or "app.jobs.NAME.memory". */
   readonly path: string;
   /** The union variant that the field belongs to, such as "kind: hcp". Empty for the default variant. */
@@ -52,13 +51,12 @@ interface Field {
 }
 
 /** Placeholder for a field's name. An object's doc comment that contains it also documents the uncommented fields. */
-const KEY_PLACEHOLDER = "<key>";
+export const KEY_PLACEHOLDER = "<key>";
 const MAX_EXAMPLE_LENGTH = 40;
-const LEGACY_SCRIPT_LINK = "[built-in script](../../environments/schema/legacy-commands.ts)";
+const LEGACY_SCRIPT_LINK = "[script](../../environments/schema/legacy-commands.ts)";
 
 const zodDefinition = (schema: z.ZodType): ZodDefinition => schema._zod.def as unknown as ZodDefinition;
-const wrapListItem = (line: string): string => line.replace(/(?=.{178})(.{1,175}(?:\.|\):)) /g, "$1\n  ");
-const parentPath = (path: string): string => path.replace(/\.?[^.]*$/, "");
+export const parentPath = (path: string): string => path.replace(/\.?[^.]*$/, "");
 
 /**
  * Returns a table row for every field of the environment schema, in order. An object that repeats an earlier one gets a
@@ -69,7 +67,7 @@ export function buildEnvironmentFieldRows(comments: SchemaComments): Environment
 
   const members = ({ schema, path, variant, comment, fallback }: Field): Field[] => {
     const shape = zodDefinition(schema).shape!;
-    const own = findFieldComments(comments, Object.keys(shape));
+    const own = findFieldComments(comments, Object.keys(shape), Object.values(shape).map(findExample));
     return Object.entries(shape).map(([name, member]) => ({
       schema: member,
       path: path === "" ? name : `${path}.${name}`,
@@ -215,50 +213,6 @@ function formatType(schema: z.ZodType): string {
     default:
       return def.type;
   }
-}
-
-export const ENVIRONMENT_PAGE_PATH = "docs/reference/environment.md";
-
-export function renderEnvironmentPage(root: string): string {
-  const rows = buildEnvironmentFieldRows(readSchemaComments(root));
-  const section = ({ path }: EnvironmentFieldRow): string => path.split(/[.[]/)[0];
-  const sections = [...new Set(rows.map(section))];
-  const single = sections.filter((name) => rows.filter((row) => section(row) === name).length === 1);
-  // Sibling fields with the same description share one entry.
-  const list = (of: readonly EnvironmentFieldRow[]): string[] =>
-    [
-      ...groupBy(of, (row) =>
-        [parentPath(row.path), row.variant, row.type, row.description, ...row.notes].join(),
-      ).values(),
-    ].map((group) => {
-      const [{ path, variant, type, description, notes, default: fallback }] = group;
-      const text = [description, ...notes].join(" ").replace(/\bdocs\/([\w/-]+\.md)/g, "[$1](../$1)");
-      const traits = [variant, type, fallback === "none" ? "optional" : fallback].filter(Boolean).join("; ");
-      if (group.length === 1)
-        return wrapListItem(`- \`${path}\` (${traits}): ${text.replace(KEY_PLACEHOLDER, path.split(".").at(-1)!)}`);
-      const members = group.map((row) => `\n  - \`${row.path}\` (${row.default})`).join("");
-      return `- \`${parentPath(path)}.${KEY_PLACEHOLDER}\` (${type}): ${text}${members}`;
-    });
-  return [
-    "# Reference: the environment file",
-    "",
-    "Every field of an [environment file](../guides/environments.md). Validation reports all errors at once, including conflicts between fields.",
-    "",
-    "- Parentheses give the type and the default. A **required** field must be set, unless an optional object that contains it is omitted.",
-    '- In a default, `<name>` stands for that field\'s value. For the name "production", ' +
-      "`gvfx-<name>` is `gvfx` and `jwt-nomad-<name>` is `jwt-nomad`, except in `backend.workspacePrefix`.",
-    "- In a path, `[]` stands for each item of a list, and `NAME` for a name that you choose.",
-    "- A field marked like (kind: hcp) belongs to that variant of its object. Unmarked fields belong to the default variant.",
-    '- A duration is a string such as `"30s"`, `"1h30m"` or `"365d"`. A size is a string such as `"512MiB"`.',
-    "",
-    ...list(rows.filter((row) => single.includes(section(row)))),
-    ...sections
-      .filter((name) => !single.includes(name))
-      .flatMap((name) => ["", `## ${name}`, "", ...list(rows.filter((row) => section(row) === name))]),
-    "",
-    "Generated from `environments/schema/` by `npm run docs`.",
-    "",
-  ].join("\n");
 }
 
 /** Formats a value as inline-code JSON, with spaces at which a line can wrap. */

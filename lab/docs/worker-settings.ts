@@ -1,6 +1,6 @@
 /**
- * The settings table of docs/design/worker.md: each setting that affects the single-worker guarantee or failover time,
- * with its value, file and reason.
+ * The settings table of runtime/worker-lease/README.md: each setting that affects the single-worker guarantee or
+ * failover time, with its value, file and reason.
  */
 import { MAX_KILL_TIMEOUT } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";

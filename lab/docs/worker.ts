@@ -1,8 +1,7 @@
 /**
- * Generates the tables between the markers in docs/design/worker.md, from the code, the production example and the last
- * drill's report. The rest of the page is not generated.
+ * Generates the tables of the worker's lease from the code, the production example and the last drill's report, and
+ * inserts them between a page's markers.
  */
-import { readFileSync } from "node:fs";
 import { z } from "zod";
 import { WORKER_FAILOVER_GUARANTEES } from "../../contracts/singleton";
 import { Duration } from "../../contracts/units";
@@ -12,7 +11,7 @@ import type { FailoverTimeMetricId } from "../drills/analysis-margins";
 import type { TimingGuaranteeId } from "../drills/result";
 import { WORKER_SETTING_ROWS } from "./worker-settings";
 
-export const WORKER_PAGE_PATH = "docs/design/worker.md";
+export const LEASE_TIMINGS_PAGE_PATH = "runtime/worker-lease/README.md";
 const marginSchema = z.object({
   /** The longest duration that the drill measured for this interval, in milliseconds. */
   measuredMs: z.number().nonnegative(),
@@ -40,17 +39,12 @@ const MEASURED_INTERVALS: Readonly<
   "detection-leader": ["the Nomad leader's node is lost", "the same", "an election + `failoverHeartbeatTtl`"],
 };
 
-/** Renders the worker page's tables, keyed by marker name. */
+/** Renders the lease's tables, keyed by marker name. */
 export function renderWorkerPageTables(env: Environment, margins: Margins): Record<string, string> {
   return {
     promises: formatMarkdownTable(
-      ["id", "interval", "limit", "longest measured"],
-      WORKER_FAILOVER_GUARANTEES.map(({ id, what, most }) => [
-        `\`${id}\``,
-        what,
-        `${most}`,
-        formatMeasurement(margins[id]),
-      ]),
+      ["id", "interval", "longest measured, and limit"],
+      WORKER_FAILOVER_GUARANTEES.map(({ id, what }) => [`\`${id}\``, what, formatMeasurement(margins[id])]),
     ),
     margins: formatMarkdownTable(
       ["id", "from", "until", "compared with", "longest measured"],
@@ -95,7 +89,7 @@ function formatMarkdownTable(head: readonly string[], rows: readonly (readonly s
 export function replaceTablesBetweenMarkers(
   page: string,
   tables: Readonly<Record<string, string>>,
-  file = WORKER_PAGE_PATH,
+  file = LEASE_TIMINGS_PAGE_PATH,
 ): string {
   return Object.entries(tables).reduce((text, [name, rows]) => {
     const [begin, end] = [`<!-- ${name}: made by npm run docs -->`, `<!-- end of ${name} -->`];
@@ -108,11 +102,8 @@ export function replaceTablesBetweenMarkers(
   }, page);
 }
 
-/**
- * @param example the environment whose values the tables show. The lab uses the same values.
- * @param record the summary of the last recorded drill
- */
-export function renderWorkerPage(example: Environment, record?: unknown): string {
-  const margins = record ? drillTimingMarginsSchema.parse(record).margins : {};
-  return replaceTablesBetweenMarkers(readFileSync(WORKER_PAGE_PATH, "utf8"), renderWorkerPageTables(example, margins));
+/** @param example the environment whose values the tables show. The lab uses the same values. */
+export function renderLeaseTimingsPage(page: string, example: Environment): string {
+  const { settings, inequalities } = renderWorkerPageTables(example, {});
+  return replaceTablesBetweenMarkers(page, { settings, inequalities });
 }

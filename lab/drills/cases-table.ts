@@ -1,4 +1,4 @@
-/** Renders the table of drill cases for docs/reference/drill.md. */
+/** Renders the table of drill cases for lab/drills/README.md. */
 import { groupBy } from "../../scripts/command/collections";
 import type { CaseExpectations } from "./case";
 import { DRILL_CASES } from "./cases";

@@ -1,21 +1,14 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { docsCommand, generateDocsPages } from "../../../lab/docs/command";
-import {
-  listStackTerraformAddresses,
-  FOUNDATION_STACK_DOCS_TABLE_ROWS,
-  listComponentTerraformAddresses,
-} from "../../../lab/docs/foundation";
 import { renderHeadlineFigures } from "../../../lab/docs/readme";
 import { parsed } from "../../command/support/parsed";
 import { expectTranscript } from "../../command/support/transcript";
-import { synthesizeStacks } from "../../stacks/support/synthesized";
 import { environment } from "../../jobs/support/example-environment";
 import { createProgram } from "../../../scripts/registry";
 
 const root = join(__dirname, "..", "..", "..");
 const read = (file: string) => readFileSync(join(root, file), "utf8");
-const { foundation } = synthesizeStacks(environment);
 
 test("generated pages are up to date, and a stale one is reported", async () => {
   const pages = await generateDocsPages(createProgram(() => environment));
@@ -27,35 +20,6 @@ test("generated pages are up to date, and a stale one is reported", async () => 
   const status = process.exitCode;
   process.exitCode = undefined;
   expectTranscript("docs", ["--check"], { written: "", errorOutput: errorLines.join("\n"), status });
-});
-
-test("each Terraform resource address in docs/reference/foundation.md exists in the synthesized foundation stack", () => {
-  const all = new Set(listStackTerraformAddresses(foundation));
-  const named = [...read("docs/reference/foundation.md").matchAll(/`((?:data\.)?[a-z_]+\.[\w-]+)`/g)].map(
-    ([, address]) => address,
-  );
-  expect(named.length).toBeGreaterThan(50);
-  expect(named.filter((address) => !all.has(address))).toEqual([]);
-});
-
-test("each row of the docs' foundation component table matches a Terraform resource, and each resource has a row", () => {
-  const all = listStackTerraformAddresses(foundation);
-  for (const row of FOUNDATION_STACK_DOCS_TABLE_ROWS)
-    expect([row.component, listComponentTerraformAddresses(row, all).length]).toEqual([
-      row.component,
-      expect.any(Number),
-    ]);
-  expect(
-    FOUNDATION_STACK_DOCS_TABLE_ROWS.filter((row) => listComponentTerraformAddresses(row, all).length === 0).map(
-      (row) => row.component,
-    ),
-  ).toEqual([]);
-  expect(
-    all.filter(
-      (address) =>
-        !FOUNDATION_STACK_DOCS_TABLE_ROWS.some((row) => listComponentTerraformAddresses(row, all).includes(address)),
-    ),
-  ).toEqual([]);
 });
 
 test("the README's table of figures is generated from the bold rows of the measurements page, each linked to its section", () => {

@@ -1,4 +1,4 @@
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { WORKER_FAILOVER_GUARANTEES } from "../../../contracts/singleton";
 import { loadEnvironment } from "../../../environments/load";
@@ -6,7 +6,7 @@ import { parseEnvironment } from "../../../environments/parse";
 import { production } from "../../../environments/example";
 import { LEASE_TIMING_INEQUALITIES } from "../../../environments/singleton/inequalities";
 import { WORKER_SETTING_ROWS } from "../../../lab/docs/worker-settings";
-import { replaceTablesBetweenMarkers, renderWorkerPage, renderWorkerPageTables } from "../../../lab/docs/worker";
+import { replaceTablesBetweenMarkers, renderLeaseTimingsPage, renderWorkerPageTables } from "../../../lab/docs/worker";
 import { environment } from "../../jobs/support/example-environment";
 import { copyPreviousDrillMeasurements } from "../../../lab/docs/drill";
 
@@ -56,13 +56,8 @@ test("regenerating a page's tables replaces only the text between the marker com
     "before\n<!-- a: made by npm run docs -->\nnew\n<!-- end of a -->\nafter\n",
   );
   expect(() => replaceTablesBetweenMarkers(page, { b: "new" })).toThrow(/<!-- b: made by npm run docs -->/);
-  expect(renderWorkerPage(environment)).toContain("## Limits of the guarantee");
-});
-
-test("the worker docs show the margins of a recorded drill, and a malformed record throws", () => {
-  const margins = { "take-over": { measuredMs: 33_400, of: 34_000, samples: 3 } };
-  expect(renderWorkerPage(environment, { margins })).toContain("33.4 s against 34 s (3 samples)");
-  expect(() => renderWorkerPage(environment, { margins: { "take-over": { measuredMs: "33 s" } } })).toThrow();
+  const timings = readFileSync(join(root, "runtime/worker-lease/README.md"), "utf8");
+  expect(renderLeaseTimingsPage(timings, environment)).toContain("## Inequalities");
 });
 
 test("without a drill report, regenerating the worker docs keeps the earlier measurements and shows the new lease settings", () => {

@@ -33,12 +33,12 @@ export type ApplyMode = "prepare" | "start" | "turn";
 export interface ApplyTimings {
   /**
    * How long to wait for the other servers to become healthy before refusing a restart.
-   * @default 3 min: a server that has just joined becomes a voter after about 1 min (measured)
+   * @default 3 min: a server that has just joined becomes a voter after about 1 min
    */
   readonly peerWait: Duration;
   /**
    * How long to wait for the cluster to become healthy after a restart.
-   * @default 6 min: a replacement machine waits more than 2 min for gossip to release its predecessor's name (measured)
+   * @default 6 min: a replacement machine waits more than 2 min for gossip to release its predecessor's name
    */
   readonly settleWait: Duration;
   /**

@@ -1,4 +1,4 @@
-/** Serializes the drill report as JSON. docs/reference/drill.md describes the fields. */
+/** Serializes the drill report as JSON. lab/drills/README.md describes the fields. */
 import {
   computeWorstFailoverTimesAndLimits,
   type MeasuredTimeWithLimit,
