@@ -120,7 +120,7 @@ export function createStatusRoutes(instanceName: string, version: string): HttpR
     if (url.pathname === "/instance_name") return text(instanceName);
     if (url.pathname === "/")
       return text(
-        "This is a double of a Convex deployment: it speaks Convex's protocol and runs no functions but those of its FUNCTIONS.md.\n",
+        "This is a double of a Convex deployment: it speaks Convex's protocol and runs only its built-in functions.\n",
       );
     return undefined;
   };
