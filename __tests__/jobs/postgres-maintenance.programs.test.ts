@@ -69,9 +69,9 @@ describeWithEngine("Postgres maintenance", [IMAGE], () => {
     commandsIn(readFileSync(page, "utf8"))
       .find((text) => text.includes(words))!
       .replace(`${GVFX} exec gvfx-postgres --`, `docker exec ${SERVER}`)
-      .replace(`${GVFX} exec server-1 --`, process.getuid!() === 0 ? "" : "sudo -n")
+      .replace(`${GVFX} exec DATA_NODE --`, process.getuid!() === 0 ? "" : "sudo -n")
       .replace(/^nomad job restart .*/, `docker restart -t 60 ${SERVER}`)
-      .replace("/srv/gvfx", root);
+      .replace("VOLUMES_ROOT", root);
 
   function doctor() {
     const file = { state: "present", mode: 0o600, owner: "postgres", isFolder: false, size: 3 } as const;
