@@ -59,7 +59,7 @@ export const CHECKLIST: readonly ChecklistStep[] = [
     phase: 0,
     title: "Describe your machines",
     instructions:
-      "The command asks for your machines, bucket, dead man's switch and IP allowlist. To go without one of the last three, you must [give a reason](guides/safeguards.md).",
+      "The command asks for your machines, bucket, dead man's switch and IP allowlist. To go without one of the last three, you must [give a reason](guides/environments.md#decline-a-safeguard).",
     commands: commands("init"),
     expected: "the command writes `gvfx.production.ts`, and lists what you must still set up",
     undo: "delete that file",

@@ -1,4 +1,5 @@
 /** Generates the migration's pages in docs/runbooks from the step definitions that the commands execute. */
+import { readFileSync } from "node:fs";
 import type { Environment } from "../../../environments/schema";
 import { renderChecklistPage } from "./checklist";
 import { buildCutoverSettings, type CutoverSettings } from "../../../migration/cutover/settings";
@@ -10,6 +11,9 @@ import { buildDataMoveSettings } from "../../../migration/data-move/settings";
 import { renderDataMoveRunbook } from "./data-move";
 import { GVFX_BASE_COMMAND } from "../../../scripts/command/invocation";
 import { GENERATED_PAGE_FOOTER, type GeneratedDocsPage } from "../page";
+
+/** The output of `gvfx cutover plan` in the lab, without the lines that name its paths and pairs. */
+const PLAN_OUTPUT_FILE = "lab/docs/migration/cutover-plan.txt";
 
 /**
  * Renders the checklist, and the data move, cutover and rollback runbooks.
@@ -56,24 +60,7 @@ ${plan}
 The plan lists the remaining steps, and changes nothing. In the lab, whose watch takes one minute, it prints:
 
 \`\`\`text
-Steps of the cutover to Nomad in "lab": plan 09cc2e528313, based on an empty ledger
-preflight           machines, cluster, secrets and clocks are healthy (read-only)
-deployed            no stack has a pending change (read-only)
-data                the data was moved, and legacy uses the same Convex (read-only)
-smoke               Nomad's API, frontend and RL service respond with fresh data (read-only)
-feeds               every pair has every feed (read-only)
-guard-legacy        legacy's start script starts no worker
-...
-stop-legacy-worker  the legacy worker is stopped
-give-worker         the worker is handed over to Nomad
-one-writer          exactly one worker runs, and it is Nomad's (read-only)
-coverage            no candle or funding rate is missing (read-only)
-thresholds          the app's freshness thresholds are set
-...
-switch-traffic      the gateway routes traffic to Nomad
-open-sections       the Gold and Crypto sections are open
-watch               no rollback trigger fails for 1m (read-only)
-retire-legacy       legacy's API and frontend are stopped
+${readFileSync(PLAN_OUTPUT_FILE, "utf8").trimEnd()}
 \`\`\`
 
 ## Action
