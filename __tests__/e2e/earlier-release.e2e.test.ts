@@ -1,6 +1,6 @@
 /**
- * Upgrades a release's lab to HEAD as docs/guides/upgrading.md says, with that release's environment file, state, lock
- * file and data: `npm run test:earlier-release`. The API, the worker and the frontend are that release's doubles.
+ * Upgrades a release's lab to HEAD as CHANGELOG.md says, with that release's environment file, state, lock file,
+ * data, open page and silence: `npm run test:earlier-release`. The API, the worker and the frontend are that release's doubles.
  */
 import { appendFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -31,6 +31,7 @@ const RELEASE = process.env.GVFX_E2E_RELEASE ?? "267237fa";
 const RELEASED_ENVIRONMENT_FILE = "environments/lab.ts";
 const ENVIRONMENT_FILE = "lab/environments/lab.ts";
 const LOCK_FILE = ".gvfx/lab/images.lock.json";
+const SILENCED_PAGE = `node:${environment.witness.name}`;
 const SECRET = "REPORT_KEY";
 /** A job that shows whether it received its secret, without logging the value. */
 const APP = {
@@ -78,6 +79,7 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
   let model: StoredModel;
   let backup: string;
   let pagedAt: Date;
+  let silences: object[];
 
   const inClone = (line: string, quiet = false) => {
     const [program, ...args] = line.split(" ");
@@ -125,7 +127,7 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
     rmSync(clone, { recursive: true, force: true });
   }, 300_000);
 
-  step("the earlier release deploys its lab, stores data, backs it up, and sends a page", 35, async () => {
+  step("the earlier release deploys its lab, stores data, backs it up, sends a page and sets a silence", 35, async () => {
     await run("git", ["clone", "--quiet", ".", clone]);
     await inClone(`git checkout --quiet ${RELEASE}`);
     await inClone("npm ci --no-audit --no-fund", true);
@@ -141,6 +143,9 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
     await awaitHealthy();
     await eventually(300, async () => void (backup = (await readJson("data backups")).points[0].id));
     await openPage();
+    await gvfx(`alerts silence ${SILENCED_PAGE} --for 24h`);
+    ({ silences } = await readJson("alerts silence"));
+    expect(silences).toMatchObject([{ id: SILENCED_PAGE }]);
   });
 
   step("HEAD deploys every stack, and the data is still there", 30, async () => {
@@ -178,6 +183,11 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
     await eventually(90, async () => expect(await readChanges()).toEqual(["new"]));
     await setKillSwitch(false);
     await eventually(90, async () => expect(await readChanges()).toEqual(["new", "resolved"]));
+  });
+
+  check("after the upgrade, the earlier release's silence still holds, and can be ended", 3, async () => {
+    expect((await readJson("alerts silence")).silences).toMatchObject(silences);
+    expect(await readJson(`alerts silence ${SILENCED_PAGE} --end`)).toMatchObject({ until: null, isConfirmed: true });
   });
 
   check("after the upgrade, gvfx diff shows no changes, and the image lock file is unchanged", 5, async () => {

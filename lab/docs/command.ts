@@ -18,7 +18,6 @@ import {
 import { renderGuardrailsPage } from "./guardrails";
 import { COMMANDS_PAGE_PATH, renderCommandsPage } from "./reference-commands";
 import { CONTRACTS_PAGE_PATH, renderContractsPage } from "./reference-contracts";
-import { README_PAGE_PATH, renderReadmePage } from "./readme";
 import { LEASE_TIMINGS_PAGE_PATH, renderLeaseTimingsPage } from "./worker";
 import type { GeneratedDocsPage } from "./page";
 import { renderMigrationRunbooks } from "./migration/runbooks";
@@ -43,7 +42,6 @@ export async function generateDocsPages(program: Command): Promise<GeneratedDocs
     update(LEASE_TIMINGS_PAGE_PATH, (page) => renderLeaseTimingsPage(page, env)),
     update(DRILL_PAGE_PATH, (page) => renderDrillPage(page, env, record)),
     update(MEASUREMENTS_PAGE_PATH, (page) => renderMeasurementsPage(page, env, record)),
-    { file: README_PAGE_PATH, text: renderReadmePage() },
     { file: ENVIRONMENT_PAGE_PATH, text: renderEnvironmentPage(".") },
     { file: CONTRACTS_PAGE_PATH, text: renderContractsPage(env) },
     { file: COMMANDS_PAGE_PATH, text: renderCommandsPage(program) },

@@ -1,7 +1,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { docsCommand, generateDocsPages } from "../../../lab/docs/command";
-import { renderHeadlineFigures } from "../../../lab/docs/readme";
 import { parsed } from "../../command/support/parsed";
 import { expectTranscript } from "../../command/support/transcript";
 import { environment } from "../../jobs/support/example-environment";
@@ -20,11 +19,4 @@ test("generated pages are up to date, and a stale one is reported", async () => 
   const status = process.exitCode;
   process.exitCode = undefined;
   expectTranscript("docs", ["--check"], { written: "", errorOutput: errorLines.join("\n"), status });
-});
-
-test("the README's table of figures is generated from the bold rows of the measurements page, each linked to its section", () => {
-  const page = "# Measurements\r\n\r\n## The data move\r\n\r\n| small | 1 s | 0 s |\r\n| **Large** | 9 s | 4 s |\r\n";
-  expect(renderHeadlineFigures(page).split("\n").slice(2)).toEqual([
-    "| [Large](docs/reference/measured.md#the-data-move) | 9 s |",
-  ]);
 });

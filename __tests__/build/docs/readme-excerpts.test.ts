@@ -1,4 +1,4 @@
-/** Checks the README's length, and each of its excerpts against the code or output that it shows. */
+/** Checks each of the README's excerpts against the code or output that it shows. */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -53,6 +53,27 @@ test("the README's example diff is what gvfx review diff prints after the README
   const command = reviewCommand(() => parseWith(otherFields), { variables: {}, write });
   await parsed(command, ["diff", before.outdir, after.outdir], write);
   expect(written.join("\n").split("\n\n")).toContain(findBlock("app: ").trimEnd());
+});
+
+test("the README's output of npm start is what gvfx preview prints", () => {
+  const transcript = readFileSync("__tests__/command/transcripts/preview.txt", "utf8");
+  expect(transcript).toContain(`$ gvfx preview\n${findBlock("guardrails passed").replace("...\n", "")}`);
+});
+
+test("the README's example service becomes a job", () => {
+  const { outdir } = synthesize("service", readFields("services:"));
+  const { resource } = JSON.parse(readFileSync(join(outdir, "stacks/app/cdk.tf.json"), "utf8"));
+  expect(Object.keys(resource.nomad_job)).toContain("gvfx-svc-redis");
+});
+
+test("each figure of the README's guarantees stands in the section of the measurements that it links to", () => {
+  const sections = readFileSync("docs/reference/measured.md", "utf8").split(/^## /m);
+  const rows = [...readme.matchAll(/^\| \[.+\/measured\.md#([\w-]+)\) \|(.+)/gm)];
+  expect(rows).toHaveLength(4);
+  for (const [, anchor, text] of rows) {
+    const section = sections.find((it) => it.toLowerCase().startsWith(`${anchor.replaceAll("-", " ")}\n`));
+    for (const figure of text.match(/(?<=\*\*)\d[^*]*/g)!) expect(section).toContain(figure);
+  }
 });
 
 test("the README's example backend setting gives each stack its own workspace in HCP Terraform", () => {
