@@ -1,6 +1,6 @@
 /**
  * Tuning variables ("knobs") of the Convex backend. Its defaults assume far more memory than the task has, so they are
- * derived from the task's limit (docs/decisions/0025-convex-settings.md). Convex ignores an unknown variable silently:
+ * derived from the task's limit (docs/decisions/0005-data-plane.md#convexs-settings-follow-its-memory-limit). Convex ignores an unknown variable silently:
  * add each name to __tests__/contracts/convex-knobs.json after checking it in Convex's source.
  */
 import { Duration, Size } from "./units";

@@ -20,7 +20,7 @@ export interface KvPaths {
   readonly dataMove: string;
   /**
    * Consul key of the locks (claims) with which a running gvfx command blocks conflicting commands
-   * (docs/decisions/0016-claims.md). It is named after `gvfx data move`, because an earlier release locks the same key
+   * (docs/decisions/0010-cli.md#claims-keep-procedures-apart). It is named after `gvfx data move`, because an earlier release locks the same key
    * for that command, and the two releases must block each other.
    */
   readonly claims: string;

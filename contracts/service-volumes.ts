@@ -1,4 +1,4 @@
-/** The volumes of the environment's `services`, and the format of their backups: docs/decisions/0044-service-volumes.md. */
+/** The volumes of the environment's `services`, and the format of their backups: docs/decisions/0005-data-plane.md#volumes-are-staged-in-the-object-store. */
 import { listDeclaredServices, type ServiceFacts, type WithServices } from "./declared-services";
 import { Duration } from "./units";
 

@@ -1,6 +1,6 @@
 /**
  * The list of modules that the optional folders add to the environments. The bundler accepts a `require` of a missing
- * file only inside a `try` (docs/decisions/0046-add-ons.md).
+ * file only inside a `try` (docs/decisions/0011-lab-and-migration.md).
  */
 
 /** Rethrows an error from loading an add-on, unless it means that the add-on's folder has been deleted. */

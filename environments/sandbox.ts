@@ -1,6 +1,6 @@
 /**
  * The extension point for a sandbox: disposable machines that an add-on creates in place of the operator's
- * (docs/decisions/0046-add-ons.md).
+ * (docs/decisions/0011-lab-and-migration.md).
  */
 import type { WriteRoute } from "../contracts/http-writes";
 import { STACK_IDS } from "../contracts/stacks";

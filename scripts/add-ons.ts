@@ -1,4 +1,4 @@
-/** The list of commands that the optional folders add (docs/decisions/0046-add-ons.md). */
+/** The list of commands that the optional folders add (docs/decisions/0011-lab-and-migration.md). */
 import type { Command } from "commander";
 import { ignoreMissingAddOn } from "../environments/add-ons";
 import type { EnvironmentLoader, ExtraCommandsByHelpSection } from "./program";

@@ -1,4 +1,4 @@
-/** The list of stacks that the optional folders add (docs/decisions/0046-add-ons.md). */
+/** The list of stacks that the optional folders add (docs/decisions/0011-lab-and-migration.md). */
 import type { App, TerraformStack } from "cdktf";
 import type { MachinesProps } from "../constructs/cluster/machines";
 import { ignoreMissingAddOn } from "../environments/add-ons";

@@ -1,4 +1,4 @@
-/** Checks and benchmarks of a real Convex binary, without a lab: docs/guides/lab.md#check-a-convex-binary. */
+/** Checks and benchmarks of a real Convex binary, without a lab: lab/README.md#check-a-convex-binary. */
 /** @type {import("jest").Config} */
 module.exports = {
   ...require("./programs.cjs"),

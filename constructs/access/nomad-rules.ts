@@ -222,11 +222,11 @@ export function cutoverOperatorRules(
  * - Variables: the guardian appends to the audit log (ledger), reads an entry back if the write's outcome is unknown,
  *   and reads the backup status and alert silences. `destroy` covers only the guardian's own entries.
  * - `revert-job` and `tag-job-version` restart jobs that Nomad has stopped retrying
- *   (docs/decisions/0017-failed-deployments.md).
+ *   (docs/decisions/0008-guardian-and-alerts.md).
  *   A revert needs a temporary version tag and access to the job's host volume, and cannot register new content.
  * - `alloc-lifecycle` stops one replica of a service whose replicas all run on one node, so that Nomad places it on
  *   another.
- * - `read-job` and `evaluate-job` replace a system job's failed allocation (docs/decisions/0011-system-jobs.md). An
+ * - `read-job` and `evaluate-job` replace a system job's failed allocation (docs/decisions/0008-guardian-and-alerts.md). An
  *   evaluation does not change the job. Nomad grants both only for an entire namespace.
  * - `deregister-job` stops a run of `app.jobs` that cannot start and would block later runs. It purges nothing.
  * - Node read access shows whether a failed allocation's node is still up. The guardian takes no action on a lost node.

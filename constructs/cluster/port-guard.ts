@@ -1,6 +1,6 @@
 /**
  * The service that limits the platform's ports to the tailnet, the node and its containers
- * (docs/decisions/0041-port-guard.md).
+ * (docs/decisions/0003-network.md#the-port-guard).
  */
 import { listFixedPorts } from "../../contracts/fixed-ports";
 import { PORT_GUARD_SERVICE } from "../../contracts/port-guard";

@@ -52,7 +52,7 @@ const RESTIC_MEMORY = Size.mebibytes(512);
 const VAULT_CA_PATH = "local/vault-ca.pem";
 
 /**
- * Lifecycle of the `report` task, which records a run's result (docs/decisions/0029-aging.md). The task starts first,
+ * Lifecycle of the `report` task, which records a run's result (docs/decisions/0009-releases-and-jobs.md#backup-runs-report-from-a-sidecar). The task starts first,
  * and writes the result when Nomad stops it. The kill timeout covers the retries of that write.
  */
 export const REPORT_TASK_LIFECYCLE = { hook: "prestart", sidecar: true, killTimeout: Duration.minutes(3) } as const;

@@ -1,4 +1,4 @@
-/** Builds the custom Nomad jobs declared in `app.jobs`. See docs/decisions/0033-declared-jobs.md. */
+/** Builds the custom Nomad jobs declared in `app.jobs`. See docs/decisions/0009-releases-and-jobs.md#each-job-is-one-record. */
 import type { ImageLock } from "../../contracts/images";
 import { kvPaths } from "../../contracts/kv";
 import { findJobCron } from "../../contracts/schedule";

@@ -1,6 +1,6 @@
 /**
  * Puts HAProxy in front of a program that cannot check Host and Origin itself. HAProxy runs inside the program's
- * container, and only its ports are published. See docs/decisions/0042-guard-proxy.md.
+ * container, and only its ports are published. See docs/decisions/0003-network.md#the-guard-proxy.
  */
 import type { BrowserPolicy } from "../../contracts/hosts";
 import { imageReference, type ImageLock } from "../../contracts/images";

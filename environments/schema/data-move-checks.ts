@@ -7,7 +7,7 @@ import { isDisposableEnvironment } from "../sandbox";
 
 /**
  * Extra time, beyond `lease.stopGrace`, needed to stop a worker that holds the Consul lease: killing its processes, and
- * two Consul requests. With a 20 s grace period, a stop takes up to 27 s (docs/guides/legacy-lease.md).
+ * two Consul requests. With a 20 s grace period, a stop takes up to 27 s (docs/guides/legacy.md).
  */
 const STOP_TIME_AFTER_GRACE = Duration.seconds(7);
 

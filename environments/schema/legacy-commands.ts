@@ -22,7 +22,7 @@ const exportFromEnvFile = (file: string, key: string): string =>
 
 /**
  * Shell code that runs the worker under the Consul lease, if the app's own start script is set up to do so
- * (docs/guides/legacy-lease.md).
+ * (docs/guides/legacy.md).
  */
 const WRAP_IN_LEASE_IF_CONFIGURED = `if grep -qs worker-lease.mjs ${DAEMONIZE_SCRIPT}; then set -- bun ~/worker-lease/worker-lease.mjs ~/worker-lease/settings.json --; fi`;
 

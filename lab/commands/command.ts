@@ -56,7 +56,7 @@ export function createLabCommand(io: LabCommandDependencies = {}): Command {
           refuseFlags(up, ["--owner"], "a lab of existing machines");
           const timed = await deployLab(env, lab, { appSource, terminal, write });
           if (timings) write(`\n${formatStepTimingsTable(timed)}`);
-          return write("\nThe machines are up, without the platform. Next: docs/guides/lab.md#existing-machines");
+          return write("\nThe machines are up, without the platform. Next: lab/README.md#existing-machines");
         }
         write(
           `The lab "${env.name}" on this machine. What is real, and what is a double:\n${formatLabComponentsTable(lab, appSource)}\n`,
@@ -100,7 +100,7 @@ function registerOpenCommand(lab: Command, environment: () => Environment, io: C
   lab.addCommand(open.description("print the URLs of the UIs and APIs, and how to log in"));
 }
 
-/** Formats each step's duration as a Markdown table, for docs/guides/lab.md. */
+/** Formats each step's duration as a Markdown table, for lab/README.md. */
 export function formatStepTimingsTable(timed: readonly StepTiming[]): string {
   return [
     "| step | seconds |",

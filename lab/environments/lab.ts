@@ -1,6 +1,6 @@
 /**
  * The lab: the whole platform in containers on one machine (`npm run lab`). LabStack creates the machines. The
- * remaining stacks match the example environment, at a smaller size. docs/guides/lab.md lists the components that are
+ * remaining stacks match the example environment, at a smaller size. lab/README.md lists the components that are
  * test doubles.
  */
 import { PINNED_IMAGES, PINNED_VERSIONS } from "../../contracts/versions";

@@ -393,4 +393,4 @@ Exit status: 0 on success, 1 when a gate or trigger fails or the run is refused,
 const CREDENTIALS_HELP = `
 Reads NOMAD_TOKEN and CONSUL_HTTP_TOKEN (the cutover operator's), NOMAD_CACERT and CONSUL_CACERT (PEM files), and the
 variables that gvfx doctor, gvfx smoke, gvfx data and Terraform read.
-Checking the safeguards (docs/guides/safeguards.md) needs a token that reads every secret; a local state provides it.`;
+Checking the safeguards (docs/guides/environments.md#safeguards) needs a token that reads every secret; a local state provides it.`;

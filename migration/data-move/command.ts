@@ -179,6 +179,6 @@ use --resume. Until the processes restart, \`gvfx data move undo\` reverts the m
 Reads CONSUL_HTTP_TOKEN and NOMAD_TOKEN (the cutover operator's) with CONSUL_CACERT and NOMAD_CACERT; with Vault also
 VAULT_TOKEN and VAULT_CACERT; ALERT_TOKEN (to announce the freeze; else from the secret store), LEGACY_CONVEX_ADMIN_KEY
 (if no command prints it) and GVFX_APP_SOURCE. Needs SSH to the legacy host and both app nodes.
-Checking the safeguards (docs/guides/safeguards.md) needs a token that reads every secret; a local state provides it.
+Checking the safeguards (docs/guides/environments.md#safeguards) needs a token that reads every secret; a local state provides it.
 
 Exit status: 0 on success, 1 when the move is refused or a check fails, 2 on an error, 130 when interrupted.`;

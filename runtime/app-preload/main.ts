@@ -1,6 +1,6 @@
 /**
  * Bun preloads this module into each process of the API, the worker and declared jobs, including a script that the operator
- * starts there. See docs/decisions/0032-app-preload.md.
+ * starts there. See docs/decisions/0006-preload-and-market-data.md.
  */
 import { resolve } from "node:path";
 import { isMainThread } from "node:worker_threads";

@@ -1,6 +1,6 @@
 /**
  * Tracks the claims (cluster-wide locks) of the operator's running and unfinished commands, which restrict the
- * guardian's actions (docs/reference/claims.md).
+ * guardian's actions (docs/reference/commands.md#claims).
  */
 import { tryParseJson } from "../shared/http";
 import type { Clocks } from "./clock-and-logger";

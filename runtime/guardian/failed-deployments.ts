@@ -1,7 +1,7 @@
 /**
  * Reverts a service job whose deployment failed. Nomad never retries a failed deployment, so if its automatic revert
  * fails for the same cause, the job would stay down until an operator deploys it
- * (docs/decisions/0017-failed-deployments.md).
+ * (docs/decisions/0008-guardian-and-alerts.md).
  */
 import { isLiveAllocation, describeAllocationFailure } from "./allocations";
 import { describeError } from "../shared/errors";

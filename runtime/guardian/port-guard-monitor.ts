@@ -1,4 +1,4 @@
-/** Pages while a node's port guard does not confirm its rules in Consul (docs/decisions/0041-port-guard.md). */
+/** Pages while a node's port guard does not confirm its rules in Consul (docs/decisions/0003-network.md#the-port-guard). */
 import { PORT_GUARD_SERVICE } from "../../contracts/port-guard";
 import { sendHttpRequest, tryParseJson } from "../shared/http";
 import type { GuardianCredentials } from "./config";

@@ -1,7 +1,7 @@
 /**
  * Replaces allocations that Nomad reports as running but never restarts. When a node reconnects, Nomad stores its
  * allocations without their job. At its next start, the agent discards them and receives them again, but starts no task
- * that the server still lists as running (docs/decisions/0017-failed-deployments.md).
+ * that the server still lists as running (docs/decisions/0008-guardian-and-alerts.md).
  */
 import type { Allocation } from "../shared/nomad-types";
 import { describeError } from "../shared/errors";

@@ -1,6 +1,6 @@
 /**
  * Forces an evaluation of a system job that is not running on a healthy node, because Nomad does not reschedule system
- * jobs (docs/decisions/0011-system-jobs.md).
+ * jobs (docs/decisions/0008-guardian-and-alerts.md).
  */
 import { isLiveAllocation, newestAllocationPerNode, describeAllocationFailure } from "./allocations";
 import type { Allocation, Job } from "../shared/nomad-types";

@@ -1,4 +1,4 @@
-/** Pages while a node runs an outdated version of a system job (docs/decisions/0011-system-jobs.md). */
+/** Pages while a node runs an outdated version of a system job (docs/decisions/0008-guardian-and-alerts.md). */
 import type { NomadClient } from "../shared/nomad";
 import { findVersionSkew, isNodeUpToDate, suggestSkewFix } from "../shared/version-skew";
 import type { Clocks } from "./clock-and-logger";

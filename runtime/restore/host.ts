@@ -1,7 +1,7 @@
 /**
  * The restore engine, in this folder, chooses a recovery point, verifies the fetched files, recovers Postgres and checks
  * the result. It decides in TypeScript and acts only through a RestoreHost. `gvfx data restore` provides one over SSH and
- * Docker, and the rehearsal job provides one in its own containers. See docs/decisions/0026-restore-rehearsals.md.
+ * Docker, and the rehearsal job provides one in its own containers. See docs/decisions/0005-data-plane.md#a-separate-job-rehearses-restores.
  */
 
 /** A shell program of constructs/jobs/restore-programs.ts. `find-commits` only reads. */

@@ -1,6 +1,6 @@
 /**
  * Finds the nodes on which a system job runs another version than its current one. `gvfx status` and the guardian both
- * judge by this module (docs/decisions/0011-system-jobs.md).
+ * judge by this module (docs/decisions/0008-guardian-and-alerts.md).
  *
  * Version numbers suffice: where only the number differs, as after an auto-revert, Nomad updates the allocation in
  * place, and the allocation then has the new number.

@@ -76,7 +76,7 @@ export function readPidNamespace(pid: number | "self"): string | undefined {
 /** Returns why /proc cannot be used to track processes here, or undefined if it can. */
 export function findProcfsProblem(): string | undefined {
   if (process.platform !== "linux")
-    return `this is ${process.platform}, and only Linux has PID namespaces. Fix: set containment to "process-group" (docs/guides/legacy-lease.md)`;
+    return `this is ${process.platform}, and only Linux has PID namespaces. Fix: set containment to "process-group" (docs/guides/legacy.md)`;
   let self;
   try {
     self = readlinkSync("/proc/self");

@@ -66,7 +66,7 @@ export class KillTimerFence {
     } catch {
       // An unreadable uptime file is reported below.
     }
-    return '/proc/uptime cannot be read, so no deadline could be set in the kernel. Mount /proc. macOS has no such timer: there, set fence to "none" (docs/guides/legacy-lease.md)';
+    return '/proc/uptime cannot be read, so no deadline could be set in the kernel. Mount /proc. macOS has no such timer: there, set fence to "none" (docs/guides/legacy.md)';
   }
 
   /** Returns the worker's environment, extended so that Bun preloads the fence before any other module. */

@@ -1,5 +1,5 @@
 /**
- * The steps of a release and of a rollback (docs/decisions/0027-releases.md). The history records a release before its
+ * The steps of a release and of a rollback (docs/decisions/0009-releases-and-jobs.md). The history records a release before its
  * first change. To resume it, all steps run again.
  */
 import { APP_IMAGE_ROLES } from "../../contracts/images";

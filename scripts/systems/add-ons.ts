@@ -1,4 +1,4 @@
-/** The list of ways to reach an environment that the optional folders add (docs/decisions/0046-add-ons.md). */
+/** The list of ways to reach an environment that the optional folders add (docs/decisions/0011-lab-and-migration.md). */
 import { ignoreMissingAddOn } from "../../environments/add-ons";
 import type { EnvironmentAccess } from "./connection";
 

@@ -88,8 +88,8 @@ export function createLeaseCommand(environment: () => Environment, io: LeaseDepe
         "Safe to interrupt and to repeat.\n" +
         "Refused while a data move or a cutover is unfinished on any machine: those commands hand the worker over themselves. " +
         "To detect a cutover, this command needs NOMAD_TOKEN and NOMAD_CACERT.\n" +
-        "For nomad, installs the guard that keeps legacy's start script from starting a worker; for legacy, removes it: docs/guides/legacy-guard.md.\n" +
-        "Stop and start a legacy worker manually if it does not run under the lease: docs/guides/legacy-lease.md.\n" +
+        "For nomad, installs the guard that keeps legacy's start script from starting a worker; for legacy, removes it: docs/guides/legacy.md.\n" +
+        "Stop and start a legacy worker manually if it does not run under the lease: docs/guides/legacy.md.\n" +
         "Exit status: 0 when the new owner holds the lease, 1 when not or when the handover was refused, " +
         "2 when Consul could not be queried, 130 when interrupted.",
     )

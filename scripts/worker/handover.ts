@@ -39,7 +39,7 @@ export const LEASE_POLL_INTERVAL = Duration.ms(250);
 const LEGACY_START_NOTICE =
   "Nomad's worker stops and releases the lease. " +
   "A legacy worker in standby under the lease then starts automatically. " +
-  "Otherwise start it manually, once the lease is released (docs/guides/legacy-lease.md)";
+  "Otherwise start it manually, once the lease is released (docs/guides/legacy.md)";
 
 export interface HandoverOptions {
   readonly commands: LeaseCommandHints;
@@ -220,7 +220,7 @@ async function updateWorkerGuard(
       : ["removed: legacy can start its worker", "legacy's worker may be refused"];
   if (problems.length === 0) say?.(`the worker guard is ${done}`);
   else
-    warn?.(`${risk}: ${problems.join("; ")}. Fix: see docs/guides/legacy-guard.md, then repeat: ${commands.give(to)}`);
+    warn?.(`${risk}: ${problems.join("; ")}. Fix: see docs/guides/legacy.md, then repeat: ${commands.give(to)}`);
 }
 
 async function changeOwner(

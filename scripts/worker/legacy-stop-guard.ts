@@ -18,9 +18,9 @@ export function formatLegacyStopUnconfirmedError({ runs }: LeaseStatus, commands
   return [
     `Nothing was changed: the legacy worker does not hold the lease, so the lease cannot show whether one runs. Found: ${runs}.`,
     "A legacy worker that was started without the lease would keep running alongside Nomad's, and both would ingest and reconcile.",
-    "  Fix:     stop the legacy worker by its pid file (docs/guides/legacy-lease.md, step 6), and verify that none is left",
+    "  Fix:     stop the legacy worker by its pid file (docs/guides/legacy.md, step 6), and verify that none is left",
     `           (this prints nothing, or only the lease program): ${commands.listLegacyWorkers}`,
     `           then confirm it: ${commands.give("nomad", { legacyWorkerStopped: true })}`,
-    `  or       run it under the lease, which stops it before Nomad's starts: docs/guides/legacy-lease.md; then retry: ${commands.give("nomad")}`,
+    `  or       run it under the lease, which stops it before Nomad's starts: docs/guides/legacy.md; then retry: ${commands.give("nomad")}`,
   ].join("\n");
 }

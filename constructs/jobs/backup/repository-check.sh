@@ -124,7 +124,7 @@ report_damage() {
 Fix: keep the volume as it is, and see docs/guides/backup.md" >>"$steps/check-failed"
   if [ -n "${S3_REPOSITORY:-}" ] && [ -e "$damaged-s3" ]; then
     echo "the off-site repository is damaged, so its backups may not restore. \
-Fix: docs/runbooks/off-site-damaged.md" >>"$steps/check-failed"
+Fix: docs/runbooks/off-site.md" >>"$steps/check-failed"
     rm -f "$steps/copied"
   fi
   [ ! -e "$steps/check-failed" ] || rm -f "$steps/checked"

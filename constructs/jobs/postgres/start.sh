@@ -23,7 +23,7 @@ request=$(dirname "$PGDATA")/enable-checksums
 if [ -e "$request" ]; then
   rm "$request"
   gosu postgres pg_checksums --enable --pgdata="$PGDATA" ||
-    echo "postgres: data checksums are unchanged. Fix: docs/runbooks/enable-checksums.md" >&2
+    echo "postgres: data checksums are unchanged. Fix: docs/runbooks/upgrade-postgres.md#enable-data-checksums" >&2
 fi
 
 # In this container the socket is trusted.

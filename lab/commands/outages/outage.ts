@@ -171,7 +171,7 @@ export function hasOutageTestPassed({ restarted, secondsUntilHealthy }: OutageRe
   return restarted.length === 0 && secondsUntilHealthy !== undefined && secondsUntilHealthy <= RECOVERY_TIMEOUT.seconds;
 }
 
-/** Formats the outage results as a Markdown table, for docs/guides/lab.md. */
+/** Formats the outage results as a Markdown table, for lab/README.md. */
 export function formatOutageTable(results: readonly OutageResult[]): string {
   return [
     "| down | minutes | tasks restarted | failed requests | seconds until healthy |",

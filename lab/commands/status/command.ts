@@ -58,7 +58,7 @@ export function registerLabStatusCommand(
         if (env.lab?.existing)
           throw new UserError(
             "this lab's platform is deployed from its simulated operator laptop, which alone has the Terraform state and the tokens.\n" +
-              "Fix: check its status on that machine (docs/guides/lab.md#existing-machines)",
+              "Fix: check its status on that machine (lab/README.md#existing-machines)",
           );
         const status = await collect(env, requireLab(env));
         printResult(status, () => formatLabStatus(status));

@@ -287,7 +287,7 @@ async function guardLegacyWorker({ clients }: Context, settings: CutoverSettings
   if ("verdict" in worker) return worker;
   const gaps = await clients.workerGuard.install();
   return gaps.length > 0
-    ? inconclusiveOutcome(gaps.join("; "), "see docs/guides/legacy-guard.md#if-a-start-is-not-refused")
+    ? inconclusiveOutcome(gaps.join("; "), "see docs/guides/legacy.md#if-a-start-is-not-refused")
     : passedOutcome("the guard refuses the worker, and not the API");
 }
 

@@ -1,6 +1,6 @@
 /**
  * Types of alert conditions, and of pages: open alerts that each group related conditions
- * (docs/decisions/0036-paging.md).
+ * (docs/decisions/0008-guardian-and-alerts.md#one-store-sends-all-pages).
  */
 
 export const OPEN_PAGES_HTTP_PATH = "/pages";

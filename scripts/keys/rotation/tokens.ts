@@ -69,7 +69,7 @@ const TOKEN_HOLDERS = {
     then: distributionAdvice(
       "cutover",
       "legacy-lease-token",
-      "the legacy worker, in its settings (docs/guides/legacy-lease.md)",
+      "the legacy worker, in its settings (docs/guides/legacy.md)",
     ),
   },
 } as const satisfies Readonly<Record<string, TokenHolder>>;

@@ -11,7 +11,7 @@ import type { LegacyHostReader } from "./types";
 import { createLegacyHostReader } from "./host";
 import { createWorkerGuard, type WorkerGuard } from "./worker-guard";
 
-/** Command-line substring of the wrapper that runs the worker under its Consul lock (docs/guides/legacy-lease.md). */
+/** Command-line substring of the wrapper that runs the worker under its Consul lock (docs/guides/legacy.md). */
 export const WORKER_LEASE_WRAPPER_NAME = "worker-lease";
 
 export const createLegacyScriptRunner = (connection: Connection, signal?: AbortSignal): ScriptRunner => {

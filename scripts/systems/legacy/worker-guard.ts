@@ -1,6 +1,6 @@
 /**
  * The worker guard: keeps a worker without the lease from starting in legacy's checkout while Nomad owns the worker. It
- * needs no network, and changes no file that Git tracks (docs/decisions/0040-legacy-worker-guard.md).
+ * needs no network, and changes no file that Git tracks (docs/decisions/0004-singleton-worker.md#untracked-files-guard-legacys-worker).
  */
 import { loadShellScript } from "../../../constructs/shell-script";
 import { BASE_SHELL_FUNCTIONS, LOGIN_ENVIRONMENT_SCRIPT, type ScriptRunner } from "./shell";

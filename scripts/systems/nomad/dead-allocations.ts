@@ -1,6 +1,6 @@
 /**
  * Finds healthy nodes on which a system job is not running. Nomad does not reschedule system jobs
- * (docs/decisions/0011-system-jobs.md); the platform's watchdog job (the guardian) does, if it is running.
+ * (docs/decisions/0008-guardian-and-alerts.md); the platform's watchdog job (the guardian) does, if it is running.
  */
 import { z } from "zod";
 import { sh } from "../../../contracts/shell";

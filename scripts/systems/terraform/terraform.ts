@@ -1,6 +1,6 @@
 /**
  * Runs Terraform on the synthesized stacks of an environment. It only ever applies a saved plan, which the
- * caller has seen or which was checked here (docs/decisions/0038-saved-plans-only.md).
+ * caller has seen or which was checked here (docs/decisions/0001-terraform.md#only-saved-plans-are-applied).
  */
 import { createHash } from "node:crypto";
 import { readFileSync, rmSync } from "node:fs";

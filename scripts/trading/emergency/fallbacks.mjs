@@ -2,7 +2,7 @@
 /**
  * Runs `gvfx trading` from the first version that works: the working tree, the standalone copy that a deploy saved, or
  * the last Git commit. Imports only Node's own modules, because any other file may be broken
- * (docs/decisions/0030-halt-fallbacks.md).
+ * (docs/decisions/0007-trading-safety.md#a-halt-works-from-a-broken-checkout).
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";

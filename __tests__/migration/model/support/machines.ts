@@ -291,7 +291,7 @@ export class Machines {
 
   /**
    * Starts legacy's worker if legacy is the owner and it is not running, as an operator does:
-   * docs/guides/legacy-lease.md.
+   * docs/guides/legacy.md.
    */
   startByHand(): void {
     if (this.workers.length === 0 && this.legacy.state.owners.worker === "legacy")

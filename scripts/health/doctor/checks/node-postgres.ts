@@ -45,6 +45,6 @@ export async function checkPostgresChecksumsAndCollation(
     ? passedOutcome("data checksums are on, and the collation version matches")
     : passWithWarning(
         "data checksums are off, so a corrupt row is backed up and restored unnoticed",
-        "Follow docs/runbooks/enable-checksums.md",
+        "Follow docs/runbooks/upgrade-postgres.md#enable-data-checksums",
       );
 }

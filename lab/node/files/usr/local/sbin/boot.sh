@@ -12,7 +12,7 @@ enable_controllers() {
     sleep 0.1
   done
   echo "The cgroup controllers cannot be enabled, so Nomad could not limit its tasks." >&2
-  echo "Fix: use a supported Docker engine (docs/guides/lab.md#docker-engines)" >&2
+  echo "Fix: use a supported Docker engine (docs/guides/tutorial.md#docker-engines)" >&2
   exit 1
 }
 
