@@ -1,4 +1,4 @@
-/** Forecasts the disk space of the data node and the backup node. docs/guides/maintenance.md#disk-space explains each term. */
+/** Forecasts the disk space of the data node and the backup node. docs/guides/maintenance.md#disk-space lists the terms. */
 import { Duration, Size } from "./units";
 import { BACKUP_DISK_RESERVE } from "./volumes";
 
