@@ -2,6 +2,7 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { describeJobChanges } from "../../scripts/deploy/diff/job-changes";
 import { synthesizeEnvironment } from "../../testing";
 import { codeBlocksIn } from "../e2e/support/runbook-text";
 import { EXTENSION_GUIDE, FIELDS, HCL_JOB, MAINS } from "../jobs/support/extension-guide";
@@ -48,8 +49,12 @@ test("a process from the app's image runs the API's image", () => {
   expect(jobs["gvfx-svc-signals"].groups[0].count).toBe(2);
 });
 
-test("a patch needs no waiver", () => {
-  expect(mainTaskOf(FIELDS.patch, "gvfx-frontend").Config).toMatchObject({ shm_size: 2 ** 28 });
+test("a patch needs no waiver, and makes the changes that the guide's diff shows", () => {
+  const [before, after] = ["", FIELDS.patch].map((fields) => synthesizeProject({ fields }).jobs["gvfx-frontend"].json);
+  expect(after.Priority).toBeGreaterThan(before.Priority);
+  expect(after.TaskGroups[0].Tasks[0].Config).toMatchObject({ shm_size: 2 ** 28 });
+  const changes = describeJobChanges({ ...before }, { ...after }).map(({ text }) => `      ${text}\n`);
+  expect(readFileSync(EXTENSION_GUIDE, "utf8")).toContain(`  ~ job gvfx-frontend\n${changes.join("")}      →`);
 });
 
 test("a device needs its waiver", () => {

@@ -19,6 +19,8 @@ import { synthesizeCached, type SynthResult } from "../../systems/terraform/synt
 import { hcpTokenVariableName } from "../../systems/terraform/token";
 import { desiredWorkspaces, type HcpBackend } from "./desired-workspaces";
 
+const RETRY_HELP = "Rate limits, server errors and network failures are retried eight times, over about 30 seconds.";
+
 interface HcpCommandDependencies extends CommandIo {
   /** Creates the API client. @default an HTTPS client for the backend's hostname */
   readonly client?: (backend: HcpBackend, token: string) => HcpClient;
@@ -71,6 +73,7 @@ export function hcpCommand(environment: () => Environment, io: HcpCommandDepende
       "\nReads TFE_TOKEN: a token that may manage workspaces. " +
         "Run credentials are read from this shell as\n" +
         "HCP_<STACK>_<KEY>, for example HCP_APP_NOMAD_TOKEN. Export one to replace a rotated token.\n" +
+        `${RETRY_HELP}\n` +
         "Exit status: 0 complete, 1 variables are missing, 2 --plan found changes.",
     )
     .action(
@@ -119,7 +122,9 @@ export function hcpCommand(environment: () => Environment, io: HcpCommandDepende
       "after",
       "\nReads TFE_TOKEN: a token that may write the workspaces' states. " +
         "Create the workspaces first, with `gvfx hcp init`.\n" +
-        "Each file gets the suffix .moved once its state has been read back from the workspace.",
+        "Each file gets the suffix .moved once its state has been read back from the workspace.\n" +
+        "A lock that an earlier run left on a workspace is released; any other lock is kept.\n" +
+        RETRY_HELP,
     )
     .action(
       run(async (task, { from }: { readonly from?: string }) => {
