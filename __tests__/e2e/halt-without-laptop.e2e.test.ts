@@ -65,7 +65,8 @@ describeUnless(dataTestsMissing(), "halting trading without the gvfx CLI", () =>
 
   step("an operator's device halts trading through Consul's API, with the cutover operator's token", 5, async () => {
     const login = `export CURL_CA_BUNDLE=$(mktemp); echo ${quoteShellWord(access().consul.caPem!)} >$CURL_CA_BUNDLE
-      CONSUL=https://${environment.consul.servers[0]}:8501
+      CONSUL_HTTP_ADDR=https://${environment.consul.servers[0]}:8501
+      NOMAD_NAMESPACE=${namespace}
       TOKEN=${readStackOutputs(environment, "cutover")!["operator-consul-token"]!.value}`;
     expect(await follow(OPERATOR, viaConsul, login)).toMatch(/^true/);
     await expectBothLayers();

@@ -123,7 +123,8 @@ describeUnless(labMissing(), "Postgres runbooks", () => {
   test("a minor upgrade replaces the image, and the next base backup records it", async () => {
     const before = await serverImage();
     await publish("17-bookworm", `LABEL release=${Date.now()}`);
-    await follow(operator.read("upgrade-postgres"));
+    const { commands } = operator.read("upgrade-postgres");
+    await follow({ commands: commands.map((command) => command.replace("=TAG", "=17-bookworm")) });
     expect(await serverImage()).not.toBe(before);
     const { name, volumesRoot } = getBackupNode(environment);
     const manifests = await inMachine(name, "grep", "-rh", '"image"', `${volumesRoot}/${JOBS.backup}/manifests`);

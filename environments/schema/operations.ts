@@ -106,7 +106,7 @@ export const legacyHostSchema = z.strictObject({
     ["TZ"],
   ).optional(),
   /**
-   * Permanently retires the legacy host, and revokes its Consul token for the worker's lease. Requires a completed
+   * Retires the legacy host, and revokes its Consul token for the worker's lease. Requires a completed
    * `cutover.watch`.
    */
   retired: z.boolean(),

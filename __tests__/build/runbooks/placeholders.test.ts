@@ -39,8 +39,8 @@ describe.each([
     return output.trimEnd().split("\n");
   }
 
-  test("node-loss prints VOLUMES_ROOT", () => {
-    expect(runPrintCommand("node-loss")).toEqual(["/mnt/volumes"]);
+  test.each(["node-loss", "off-site", "upgrade-postgres"])("%s prints VOLUMES_ROOT", (runbook) => {
+    expect(runPrintCommand(runbook)).toEqual(["/mnt/volumes"]);
   });
 
   test("quorum-loss prints NOMAD_DIR and ADDRESS", () => {

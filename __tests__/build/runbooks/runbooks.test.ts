@@ -121,7 +121,7 @@ test("after the loss of both app nodes, the total-loss runbook purges every serv
 });
 
 describe("the runbooks repeat the code's values", () => {
-  const { workerOwner, traffic } = kvPaths("$NOMAD_NAMESPACE");
+  const { workerOwner, traffic, tradingHalt } = kvPaths("$NOMAD_NAMESPACE");
   const upgradeSteps = AGENT_PROGRAMS.map((program) => {
     const from = FORMER_DEFAULT_VERSIONS[program];
     return `${PROGRAM_TITLES[program]} ${from} to ${listUpgradeSteps(program, from, PINNED_VERSIONS[program]).join(", then ")}`;
@@ -134,6 +134,7 @@ describe("the runbooks repeat the code's values", () => {
     ["quorum-loss", `ADDRESS:${CLUSTER_PORTS.consulRpc}", "non_voter": false}]' "$(cat CONSUL_DIR/`],
     ["quorum-loss", `ADDRESS:${CLUSTER_PORTS.nomadRpc}", "non_voter": false}]' "$(cat NOMAD_DIR/`],
     ["node-loss", `touch VOLUMES_ROOT/${JOBS.backup}/`],
+    ["stop-trading", `/v1/kv/${tradingHalt}"`],
     ["total-loss", `stop ${JOBS.postgres} and ${JOBS.objectstore}`],
     ["total-loss", `consul kv put "${workerOwner}" nobody`],
     ["total-loss", `\`${traffic}\``],

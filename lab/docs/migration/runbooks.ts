@@ -77,15 +77,13 @@ The command continues only while each step passes. In the lab, a resumed cutover
 pass: ingestion and every trigger passed for 1m; Nomad's worker runs and its data is fresh; 5 rows equal the exchange's
 3/3 legacy's API and frontend are stopped
 pass: all 80 requests were served by nomad.
-Rollback is still possible: GVFX_ENV=lab npm run gvfx -- cutover roll-back.
-Keep it until the acceptance has passed.
-Then retire legacy: docs/migrate.md#15-retire-legacy
+...
 The cutover of "lab" is done.
 \`\`\`
 
 If a step fails, apply the fix that it prints and run the command again, or [roll back](roll-back.md). Some steps offer \`--accept STEP="reason"\`, which overrides an inconclusive result but never a failure.
 
-You can interrupt or kill the command, because it records its progress in Nomad, in the *ledger*. Your machine can resume at once, and another machine after about a minute. The command also stops if it cannot renew its lock for 30 s.
+You can interrupt or kill the command, because it records its progress in Nomad, in the *ledger*. Your machine can resume at once, and another machine after about a minute. A lock keeps a second operator out, and the command stops if it cannot renew that lock for 30 s.
 
 ### Check a step by hand
 
@@ -93,7 +91,7 @@ ${renderStepTable(buildAllCutoverSteps(settings).order.forward, settings)}
 
 A finished cutover runs again from its first step if the worker or the traffic has since returned to legacy.
 
-The two steps that hand over the worker each suppress the alert about a missing worker for at most ${settings.handoverDowntime}.
+The steps \`stop-legacy-worker\` and \`give-worker\` each suppress the alert about a missing worker for at most ${settings.handoverDowntime}.
 
 ## Verification
 
@@ -106,8 +104,8 @@ The watch is the period in which Nomad serves the app while legacy stays on stan
 
 Time counts only while Nomad's worker holds the lease, market data is fresh, and every rollback trigger passes. These events interrupt the watch:
 
-- A missing worker or stale data pauses the watch. Beyond ${WORKER_DOWNTIME_BUDGET_TEXT}, or if a trigger fails, the command stops, and the watch starts over once the platform has recovered.
-- A trigger with too few samples, which is normal just after the traffic switch, pauses the watch. By default, the command stops after ${settings.triggerVerdictTimeout} of this.
+- A missing worker or stale data pauses the watch. If such pauses exceed ${WORKER_DOWNTIME_BUDGET_TEXT}, or a trigger fails, the command stops. The watch starts over once the platform has recovered.
+- A trigger with too few samples, which is normal just after the traffic switch, pauses the watch. By default, the command stops if that pause lasts ${settings.triggerVerdictTimeout}.
 - If the guardian is down, the watch pauses after ${WORKER_DOWNTIME_BUDGET}, and by default starts over after ${settings.guardianSilentAfter}. An outage of the app meanwhile goes undetected.
 - If stored market data still [differs from the exchange's](../guides/backfill.md#comparison-and-repair) after a repair, the command fails. At the end of the watch, it waits up to ${MARKET_DATA_COMPARISON_TIMEOUT} for a current comparison.
 
@@ -141,7 +139,7 @@ ${rollBack}
 ${status}
 \`\`\`
 
-The rollback stops Nomad's worker, starts legacy's processes, and switches the traffic back. It loses no data, because legacy keeps using the platform's databases. The app's raised freshness thresholds also stay. After an interruption, run it again. In the lab, it ends with:
+The rollback stops Nomad's worker, starts legacy's processes, and switches the traffic back. It loses no data, because legacy keeps using the platform's databases. The app's raised freshness thresholds also stay. After an interruption, run the rollback again. In the lab, it ends with:
 
 \`\`\`text
 5/5 legacy serves traffic, and exactly one worker runs

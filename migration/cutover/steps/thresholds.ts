@@ -12,7 +12,8 @@ export const buildThresholdsStep = ({ commands }: CutoverSettings): CutoverStepD
   kind: "change",
   upkeep: true,
   title: "the app's freshness thresholds are set",
-  normal: "Each pair's [four thresholds](../guides/app.md#the-agent) are raised, unless you have stored your own",
+  normal:
+    "Each pair's [four thresholds](../guides/app.md#freshness-thresholds) are raised, unless you have stored your own",
   checkCommands: [commands.status],
   otherwise: "set them in the frontend, at `/rl-data-sources`",
   acceptable: true,
