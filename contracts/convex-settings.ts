@@ -2,6 +2,9 @@
  * Tuning variables ("knobs") of the Convex backend. Its defaults assume far more memory than the task has, so they are
  * derived from the task's limit (docs/decisions/0005-data-plane.md#convexs-settings-follow-its-memory-limit). Convex ignores an unknown variable silently:
  * add each name to __tests__/contracts/convex-knobs.json after checking it in Convex's source.
+ *
+ * After a change of Convex's image, compare that list with `crates/common/src/knobs.rs`. Convex logs `Overriding NAME`
+ * when it first reads a value that differs from its default.
  */
 import { Duration, Size } from "./units";
 

@@ -5,7 +5,10 @@ import { Duration } from "./units";
 /** The host volume, and folder in `volumesRoot`, that contains every service's volume. Only root may enter it. */
 export const SERVICE_VOLUMES_FOLDER = "gvfx-services";
 
-/** A file in a service's volume whose data is elsewhere, or lost. While it exists, the service does not start. */
+/**
+ * A file in a service's volume whose data is elsewhere, or lost. While it exists, the service does not start. A usable
+ * volume has no marker, because some programs refuse a folder with any file in it.
+ */
 export const NOT_RESTORED_FILE = ".gvfx-not-restored";
 
 /** The periodic job that takes the volumes' snapshots on the data node. */

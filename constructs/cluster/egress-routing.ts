@@ -1,6 +1,8 @@
 /**
  * Shell functions that restrict the use of the exit node to one Docker network (docs/decisions/0003-network.md).
  * They require `$network`, `$address` and `$consul_suffix`.
+ *
+ * `--accept-dns=false` would keep DNS queries from the exit node, but would disable MagicDNS on the node.
  */
 import { loadShellScript } from "../shell-script";
 

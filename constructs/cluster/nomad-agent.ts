@@ -29,6 +29,8 @@ const GC_THRESHOLD = Duration.days(3);
 /**
  * How long Nomad keeps stopped jobs, and the finished runs of periodic jobs. It is short, because each run keeps three
  * copies of the job specification in the servers' memory and in every Raft snapshot.
+ *
+ * A job that purged old runs would need that right for the whole namespace, Postgres included.
  */
 export const JOB_GC_THRESHOLD = Duration.hours(4);
 /**

@@ -1,6 +1,15 @@
 /**
  * The service that limits the platform's ports to the tailnet, the node and its containers
  * (docs/decisions/0003-network.md#the-port-guard).
+ *
+ * It polls its rules and rewrites them after a flush. Rejected alternatives:
+ * - An nftables table with `flags owner` survives a flush, but a ruleset that the operator saves would then contain a
+ *   table that only the guard's process may load.
+ * - Hooks in each firewall's reload would edit the operator's files, and miss a flush by hand.
+ * - Trusting every bridge named `br-*` would trust `br-lan`, a common name for the LAN's bridge.
+ *
+ * It reports through a TTL check of the node's Consul agent, which also works on the witness and with an existing
+ * agent.
  */
 import { listFixedPorts } from "../../contracts/fixed-ports";
 import { PORT_GUARD_SERVICE } from "../../contracts/port-guard";

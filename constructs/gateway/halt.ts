@@ -1,4 +1,9 @@
-/** HAProxy rules for a trading halt: reject requests that can open a position, and count those in flight. */
+/**
+ * HAProxy rules for a trading halt: reject requests that can open a position, and count those in flight.
+ *
+ * The rules also refuse a save that clears the kill switch. Setting the switch again afterwards would leave a second in
+ * which a replica could trade.
+ */
 import { FRONTEND_PROXY_PREFIX, WRITE_ROUTES_BY_SERVICE } from "../../contracts/http";
 import { API_WRITES, type WriteRoute } from "../../contracts/http-writes";
 import { TRADING_AGENT_CONFIG_ROUTE, TRADING_HALTED_HTTP_STATUS, TRADING_STATE_PATH } from "../../contracts/trading";

@@ -1,6 +1,9 @@
 /**
  * Generates HAProxy's configuration. HAProxy balances across healthy allocations, routes to Nomad or the legacy host as
  * set in Consul, enforces trading halts, and never retries an order.
+ *
+ * Connections from clients have no TCP keepalive: the app finishes a request without its caller, so HAProxy must count
+ * it as in flight either way.
  */
 import { BACKFILL_PATH, LONG_ROUTES, NO_RETRY_HEADER, SAFE_METHODS } from "../../contracts/http";
 import {

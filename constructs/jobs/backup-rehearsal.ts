@@ -2,6 +2,10 @@
  * The periodic job that restores a restic repository's newest recovery point, verifies the restored copy, and deletes
  * that copy. The `report` task runs the restore engine (runtime/restore), for which `fetch` and then `database` work.
  * See docs/guides/backup.md#restore-rehearsals.
+ *
+ * `database` runs Postgres on the backup's files, so it has no secrets, and no other task runs a script that it could
+ * write. The job's identity may read CONSUL_SNAPSHOT_TOKEN, which shares a path with the S3 key, but no task gets it.
+ * Running `gvfx data restore` on a timer instead would need root's Docker on the node, or a laptop that is awake.
  */
 import { BACKUP_MOUNT, BACKUP_PATHS, LOCAL_REPOSITORY } from "../../contracts/backup";
 import { REHEARSAL_DUE_FILE, REHEARSED_FILE_PREFIX, VERIFIED_FILE_PREFIX } from "../../contracts/backup-rehearsal";

@@ -5,6 +5,9 @@
  *
  * It is a system job constrained to one node, because an unplaceable service job would fail every deploy while that
  * node is down.
+ *
+ * A second, empty replication slot names the stream, because two restores of one base backup share their system
+ * identifier and timeline.
  */
 import { BACKUP_MOUNT } from "../../contracts/backup";
 import { STREAM_STATUS_VARIABLE, STREAMS_FOLDER } from "../../contracts/backup-stream";

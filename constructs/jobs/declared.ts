@@ -1,4 +1,10 @@
-/** Builds the custom Nomad jobs declared in `app.jobs`. See docs/decisions/0009-releases-and-jobs.md#each-job-is-one-record. */
+/**
+ * Builds the custom Nomad jobs declared in `app.jobs`. See
+ * docs/decisions/0009-releases-and-jobs.md#each-job-is-one-record.
+ *
+ * A job that names one of the catalog's secrets is granted that secret's whole path, but has no token with which to
+ * read the other fields.
+ */
 import type { ImageLock } from "../../contracts/images";
 import { kvPaths } from "../../contracts/kv";
 import { findJobCron } from "../../contracts/schedule";

@@ -1,6 +1,14 @@
 /**
  * Puts HAProxy in front of a program that cannot check Host and Origin itself. HAProxy runs inside the program's
  * container, and only its ports are published. See docs/decisions/0003-network.md#the-guard-proxy.
+ *
+ * Rejected alternatives:
+ * - A sidecar that shares the program's network is left in a dead namespace when Nomad recreates the other container.
+ * - A route through the gateway would make Convex depend on the app stack.
+ * - Prometheus' own options restrict CORS, but not Host.
+ * - An ASGI wrapper for the RL service would be a third implementation of the rules, which the lab's double cannot run.
+ *
+ * A stopping program's callers get 503 between the closing of its port and its exit.
  */
 import type { BrowserPolicy } from "../../contracts/hosts";
 import { imageReference, type ImageLock } from "../../contracts/images";

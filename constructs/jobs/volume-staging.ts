@@ -1,6 +1,9 @@
 /**
  * The staging repository, through which the snapshots of the services' volumes get from the data node to the backup job.
  * It is a restic repository in a bucket of the object store, and is not part of any backup.
+ *
+ * Without S3, restic alone would keep nothing off the data node. A restic server on the backup node would add a
+ * service, a port and a secret, and stopping a service for a consistent copy would cause an outage every hour.
  */
 import { DECLARED_SERVICE_PREFIX } from "../../contracts/declared-services";
 import {

@@ -1,4 +1,8 @@
-/** Converts a parsed HCL job to Nomad's API form, as `nomad job run -output` does. */
+/**
+ * Converts a parsed HCL job to Nomad's API form, as `nomad job run -output` does.
+ *
+ * Synth does not run that command, because reviews and CI would then need Nomad.
+ */
 import { findSimilarName } from "../../contracts/similar-name";
 import { isNonArrayObject } from "../../environments/schema/paths";
 import { isBlock, JOB_BLOCK, toNanoseconds, type Block, type Shape } from "./fields";

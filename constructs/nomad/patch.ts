@@ -5,6 +5,9 @@
  * - Any list takes `{ add: [...] }`.
  * - `group` and `task` stand for the only group and its main task.
  * - A duration may be text, and one of Docker's single-element lists may be an object.
+ *
+ * Patches address groups and tasks by name. In JSON Patch or `addOverride`, a list index would change its meaning when
+ * a release adds a task.
  */
 import { ProblemError } from "../../contracts/problem";
 import { findSimilarName } from "../../contracts/similar-name";

@@ -1,6 +1,9 @@
 /**
  * Nomad Variables as the secret store: one ACL policy for each job that reads secrets, attached to the job's
  * workload identities. Terraform manages no secret variable, so no value enters its state or a plan.
+ *
+ * Nomad's default path, `nomad/jobs/JOB`, would need no policy, but a shared secret would have several copies there,
+ * which no single write can rotate.
  */
 import { AclPolicy } from "@cdktf/provider-nomad/lib/acl-policy";
 import type { ITerraformDependable } from "cdktf";

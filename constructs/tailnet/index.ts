@@ -204,6 +204,7 @@ export class Tailnet extends Construct {
     const kept = `[for tag in ${renderDeviceTags(device)} : tag if !contains(${JSON.stringify(rules.ownedTags)}, tag)]`;
     const wanted = `distinct(concat(${kept}, ${JSON.stringify(node.tags)}))`;
     const client = environment.tailnet.oauthClientTag;
+    // Tags are a provider resource, because a provisioner could not restore lost tags.
     const tags = new DeviceTags(this, `tags-${node.name}`, {
       deviceId,
       // Keep the device's other tags, so that it keeps the access that the operator's rules grant to them.

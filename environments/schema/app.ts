@@ -44,7 +44,7 @@ const jobSchema = z.strictObject({
 export type DeclaredJob = z.output<typeof jobSchema>;
 
 export const appSchema = z.strictObject({
-  /** Further variables, each with its type. Set their values in `tuning`. If omitted, none. */
+  /** Further environment variables, each with its type. Set their values in `tuning`. If omitted, none. */
   settings: withExample(z.record(envKeySchema, z.enum(["string", "url", "int", "number", "boolean", "csv"])), {
     SIGNAL_MAX_AGE_MIN: "int",
   }).optional(),

@@ -12,7 +12,10 @@ const disabledSnapshotSchema = (reason: string) =>
   });
 
 export const backupSchema = z.strictObject({
-  /** Time between backup runs: 5m, 6m or 10m. The RPO for losing both app nodes is this interval plus one run. */
+  /**
+   * Time between backup runs, which store the streamed WAL and objects and copy them to S3: 5m, 6m or 10m. The RPO for
+   * losing both app nodes is this interval plus one run.
+   */
   interval: duration("10m"),
   /** Backup age that triggers an alert. At least twice `interval` plus 10m, so that one failed run does not alert. */
   lateAfter: duration("30m"),
@@ -24,7 +27,7 @@ export const backupSchema = z.strictObject({
    * WAL that Postgres retains for a stopped backup (`max_slot_wal_keep_size`). Beyond it, a new base backup is taken.
    */
   maxSlotWal: size("4GiB"),
-  /** Age of the newest recovery point that triggers an alert. */
+  /** Age of the continuous backup's newest recovery point that triggers an alert. */
   maxLag: duration("2m"),
   /** Recent base backups to keep among those without continuous WAL. Must be at least one day divided by `interval`. */
   keepLast: count(144),
@@ -32,7 +35,7 @@ export const backupSchema = z.strictObject({
   keepDaily: count(14),
   /** Weekly base backups to keep. */
   keepWeekly: count(8),
-  /** Whole days for which deleted objects are kept, for slow backups and undeletion. */
+  /** How long the object store keeps deleted objects, in whole days, for slow backups and undeletion. */
   objectRetention: duration("30d"),
   /** Time between partial integrity checks of the repository. */
   checkEvery: duration("24h"),
@@ -59,7 +62,7 @@ export const backupSchema = z.strictObject({
       ),
       /** Region of the bucket. */
       region: withExample(z.string().regex(/^[a-z0-9-]+$/, "must be the name of a region"), "us-east-1"),
-      /** Upload limit, which leaves bandwidth for orders. At least 256KiB. If omitted, unlimited. */
+      /** Upload limit per second, which leaves bandwidth for orders. At least 256KiB. If omitted, unlimited. */
       uploadPerSecond: size("1MiB")
         .refine(({ bytes }) => bytes >= 256 * 1_024, "must be at least 256KiB, or a short run uploads nothing")
         .optional(),

@@ -135,7 +135,7 @@ export const nomadSchema = z.strictObject({
    * constrain it.
    */
   minHeartbeatTtl: duration("5s"),
-  /** Added to the heartbeat TTL. */
+  /** Extra wait before a silent node is marked down. */
   heartbeatGrace: duration("6s"),
   /** Heartbeat TTL after a leader election. Must exceed a client's longest backoff, 30s. */
   failoverHeartbeatTtl: duration("31s"),
@@ -192,7 +192,7 @@ export const consulSchema = z.strictObject({
   caFile: nonEmpty("/etc/consul.d/ca.pem"),
   /** Path on the nodes of the cluster's base64 gossip key. */
   gossipKeyFile: nonEmpty("/etc/consul.d/gossip.key"),
-  /** Requests client certificates through `auto_encrypt`. @default false */
+  /** Set it if the Consul servers require client certificates from `auto_encrypt`. @default false */
   autoEncrypt: z.boolean().optional(),
   /** Configuration directory of the installed Consul agents. */
   configDir: nonEmpty("/etc/consul.d"),

@@ -10,7 +10,10 @@ const checkoutPathSchema = (example: string) =>
   );
 
 export const dataMoveSchema = z.strictObject({
-  /** Source of the app's Convex functions, which exports lack. If omitted, a data move requires `--app-source`. */
+  /**
+   * Source of the app's Convex functions and schema, which exports lack. If omitted, a data move requires
+   * `--app-source`.
+   */
   app: z
     .discriminatedUnion("from", [
       z.strictObject({
@@ -42,15 +45,15 @@ export const dataMoveSchema = z.strictObject({
   convexUrl: url("http://gvfx-convex.service.consul:3210"),
   /** Files in the legacy checkout that may set `CONVEX_URL`, highest precedence first. */
   envFiles: withExample(z.array(checkoutPathSchema("backend/.env")).min(1), ["backend/.env", ".env.local"]),
-  /** Free disk space required on your computer and the legacy host. */
+  /** Free disk space that exports require, on both your computer and the legacy host. */
   room: size("20GiB"),
   /** Time for open orders to settle before legacy is stopped. */
   ordersWithin: duration("10m"),
   /** Time from SIGTERM to SIGKILL for legacy processes. At least `lease.stopGrace` plus 7s. */
   stopGrace: duration("40s"),
   /**
-   * How long legacy's Convex must stay unchanged after its writers stop. Must exceed a forgotten writer's shortest
-   * interval to detect it.
+   * How long legacy's Convex must stay unchanged after its writers stop. To detect a process that still writes, it must
+   * exceed that process's write interval.
    */
   quietFor: duration("75s"),
   /** Time for the restarted worker to begin ingesting. */
@@ -62,7 +65,7 @@ export const dataMoveSchema = z.strictObject({
   ),
   /**
    * Archives Convex's `bingx_*` tables instead of importing them, which shortens the halt. Requires market data in
-   * Postgres. If omitted, true where both legacy and the platform read it there.
+   * Postgres. If omitted, true if both legacy and the platform read market data from Postgres.
    */
   archiveMarketData: z.boolean().optional(),
   /** Legacy's Postgres database. If omitted, the data move is refused while a `TIMESCALE_*` setting enables it. */

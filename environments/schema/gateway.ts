@@ -6,8 +6,8 @@ const ORIGIN = /^https?:\/\/([a-z0-9_-]+(\.[a-z0-9_-]+)*\.?|\[[0-9a-f:]+\])(:\d+
 
 export const gatewaySchema = z.strictObject({
   /**
-   * Origins of the frontend, such as a DNS alias or an HTTPS proxy. Other origins and host names are refused. The
-   * frontend's Consul names and the app nodes' names and addresses are always allowed.
+   * Further origins of the frontend, such as a DNS alias or an HTTPS proxy. Other origins and host names are refused.
+   * The frontend's Consul names and the app nodes' names and addresses are always allowed.
    */
   allowedOrigins: z.array(
     withExample(

@@ -12,9 +12,9 @@ export const leaseSchema = z.strictObject({
   renewEvery: duration("1s"),
   /** Timeout of one lease request, across all Consul endpoints. */
   requestTimeout: duration("3s"),
-  /** Time from sending the last successful renewal until SIGTERM. */
+  /** Time from sending the last successful renewal until the worker gets SIGTERM. */
   terminateAfter: duration("8s"),
-  /** Time from the last renewal until SIGKILL. */
+  /** Time from the last renewal until the worker's processes get SIGKILL. */
   killAfter: duration("9s"),
   /** Time from the last renewal until the worker must be confirmed dead. */
   deadAfter: duration("10s"),

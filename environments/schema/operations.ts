@@ -42,7 +42,7 @@ export const alertsSchema = z.strictObject({
   format: z.enum(["json", "slack", "discord", "telegram", "ntfy", "pagerduty"]).optional(),
   /** Dead man's switch for the guardian's heartbeat. If omitted, none. */
   deadManUrl: urlOrSecret("DEAD_MAN_URL").optional(),
-  /** Period that the switch expects. The guardian sends twice per period. */
+  /** Period that the dead man's switch expects. The guardian sends two heartbeats per period. */
   deadManInterval: duration("60s"),
   /**
    * Time between reminders of a critical alert. Warnings repeat daily, unless this is longer.
@@ -121,7 +121,7 @@ const rollbackTriggerSchema = (threshold: number) =>
     window: duration("5m"),
     /** Count or ratio that fires the trigger. */
     threshold: withExample(z.number().nonnegative(), threshold),
-    /** Samples needed for a verdict. */
+    /** Samples needed in the window for the trigger to pass or fail. */
     minimumSamples: count(5),
     /** Verdict when too few samples contain data. */
     missingData: withExample(z.enum(["fail", "inconclusive"]), "inconclusive"),

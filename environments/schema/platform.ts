@@ -102,8 +102,8 @@ export const resourcesSchema = z.strictObject({
 /** Settings for deploying a new version of a job. */
 export const rolloutSchema = z.strictObject({
   /**
-   * Time to pull and become healthy before a deployment reverts. Must exceed 30s. Postgres, the object store, Convex,
-   * the backup stream, Prometheus and the RL service get at least 5m.
+   * Time for an allocation to pull its image and become healthy, before its deployment reverts. Must exceed 30s.
+   * Postgres, the object store, Convex, the backup stream, Prometheus and the RL service get at least 5m.
    */
   healthyDeadline: duration("5m"),
   /** How long `gvfx release` watches the gateways' error rate after the deploy. At least 30s. */

@@ -2,6 +2,8 @@
  * Routes inside the lab's machines that confine traffic to the container network. Without them, a packet for a denied
  * tailnet address would follow the host's routes, which on an operator's laptop lead to the real tailnet and the real
  * exchange.
+ *
+ * An internal Docker network could not publish ports, and the lab must not change the host's firewall.
  */
 import { containerAddress } from "./names";
 import type { Lab } from "../environments/schema";

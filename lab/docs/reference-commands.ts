@@ -9,7 +9,7 @@ export const COMMANDS_PAGE_PATH = "docs/reference/commands.md";
 
 const CLAIMS = `## Claims
 
-A command that changes the worker, data, traffic or jobs holds a *claim* in Consul, which blocks conflicting commands on every machine. Claims need the cutover operator's \`CONSUL_HTTP_TOKEN\`. \`gvfx status\` lists each claim with its state (\`claims.value\` with \`--json\`):
+A command that changes the worker, data, traffic or jobs holds a *claim* in Consul, which blocks conflicting commands on every machine. Claims need a \`CONSUL_HTTP_TOKEN\`, such as the cutover operator's, and \`gvfx status\` exits with 3 without one. It lists each claim with its state (\`claims.value\` with \`--json\`):
 
 - \`running\`: a process has renewed the claim within 13 s.
 - \`half-done\`: a data move, restore, cutover or rollback was interrupted. \`gvfx status\` prints how to resume or revert it.
@@ -19,7 +19,7 @@ A command that changes the worker, data, traffic or jobs holds a *claim* in Cons
 
 \`gvfx deploy\`, \`gvfx rotate\` and \`gvfx release\` hold a claim. **\`cdktf deploy\`, \`terraform apply\`, \`gvfx lab up\` and runs started in HCP Terraform neither take nor check one**, so run \`gvfx status\` before them.
 
-Every running claim except a backfill's blocks a deploy, even the cutover's watch. A half-done data move, cutover or rollback does not, because the deploy may be the fix. A half-done restore allows only foundation, cutover and the deploys in [its runbook](../runbooks/data-node-lost.md). A half-done data move or restore also blocks a release and its rollback.
+Every running claim except a backfill's blocks a deploy, even the cutover's watch. An interrupted (half-done) data move, cutover or rollback does not, because the deploy may be the fix. After an interrupted restore, you can deploy only the stacks foundation and cutover, and those in [its runbook](../runbooks/data-node-lost.md). An interrupted data move or restore also blocks a release and its rollback.
 
 \`gvfx cutover roll-back\` and \`gvfx lease give legacy\` never wait for a deploy.
 
@@ -27,15 +27,15 @@ Every running claim except a backfill's blocks a deploy, even the cutover's watc
 
 While your computer sleeps, another machine can revoke your command's claim. After waking, the command continues if it still has the claim. If the claim is gone, or Consul stays unreachable for a minute, the command exits with 1 without a rollback.
 
-A script on a node keeps running during the sleep, and a local program may act for a few seconds after it.
+A script on a node keeps running while your computer sleeps, and a local program may act for a few seconds after waking.
 
 ### When the claims cannot be read
 
-A data move, a cutover and \`gvfx lease give\` fail without Consul. Other commands ask for confirmation: make sure that no other procedure is in progress, then confirm or add \`--yes\`. A restore's \`--confirm\` implies \`--yes\`. Neither overrides a claim that could be read.
+A data move, a cutover and \`gvfx lease give\` fail without Consul. Other commands that take a claim ask for confirmation: make sure that no other procedure is in progress, then confirm or add \`--yes\`. A restore's \`--confirm\` implies \`--yes\`. Neither overrides a claim that could be read.
 
 ### Planned downtime
 
-A claim alone suppresses no alert. A step that stops the worker or the data plane declares a planned downtime, which ends with the step, its process or its limit. The limit is 60 s for \`gvfx lease give\`, 3 minutes per restarted job, and 2 minutes per job in \`gvfx drill data-plane\`. \`gvfx status\` shows the limits of other steps.`;
+A claim alone suppresses no alert. A step that stops the worker or the data plane declares a planned downtime, which suppresses the outage's alerts until the step ends, its process exits or a time limit passes. The limit is 60 s for \`gvfx lease give\`, 3 minutes per restarted job, and 2 minutes per job in \`gvfx drill data-plane\`. \`gvfx status\` shows the limits of other steps.`;
 
 export function renderCommandsPage(program: Command): string {
   const commands = listRunnableCommands(program);

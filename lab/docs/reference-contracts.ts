@@ -71,7 +71,7 @@ export function renderContractsPage(env: Environment): string {
     "",
     "### Write requests",
     "",
-    `The gateway never retries a write request. These write routes may take up to ${LONG_ROUTES[0].timeout.toString()}:`,
+    `The gateway never repeats a write that reached a replica. These write routes may take up to ${LONG_ROUTES[0].timeout.toString()}:`,
     "",
     ...[...groupBy(LONG_ROUTES, ({ service }) => service)].map(
       ([service, routes]) => `- ${service}: ${formatCodeList(routes.map(({ path }) => formatRoute(path)))}`,

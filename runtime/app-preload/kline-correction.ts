@@ -2,6 +2,9 @@
  * Corrects the times in the WebSocket stream's kline (candle) frames. BingX's `T` is the open time. The app reads it as
  * the close time, and so stores each candle's prices in the previous candle. The correction sets both `t` (open) and
  * `T` (close), which the app reads correctly.
+ *
+ * Dropping the frames instead would leave only the poll, which stores forming candles, each truncated until its repair.
+ * If the app is fixed outside its parser, each start stores one candle too early, until the stream overwrites it.
  */
 import { gunzipSync, gzipSync } from "node:zlib";
 import { candleCloseTime } from "../../contracts/candle-interval";

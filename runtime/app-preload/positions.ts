@@ -1,6 +1,10 @@
 /**
  * Serves the app's and the exchange's positions from the API's process, which has the same exchange key and network
  * path as the orders.
+ *
+ * Each replica thereby proves its own route and clock, whereas the worker runs on one node, and not before the cutover.
+ * It reads on request and not on a timer, because a resume needs a reading from after the restore. It reads trades with
+ * SQL, because the app's `/trades` is empty while Postgres is down, which would look like no position.
  */
 import {
   POSITIONS_PATH,

@@ -2,6 +2,10 @@
  * The repair's undo log: a Postgres table with each row that the repair is about to replace or add. An entry is committed
  * before its row is written, whether the app keeps that row in Postgres or in Convex. The statement that reads it is in
  * docs/guides/backfill.md#undo-the-repair.
+ *
+ * An entry whose write failed is harmless, because the undo changes only rows that have the entry's new values. A
+ * trigger would change the app's tables, fire for each streamed write, and miss Convex. Entries expire by age alone,
+ * because a row limit would drop most of the first repair, which replaces legacy's history.
  */
 import { describeError } from "../shared/errors";
 import type { AppMarketDataFunctions, CandleSeries } from "./app-functions";

@@ -1,6 +1,9 @@
 /**
  * Computes a revision: a hash of the state that a restore needs from a Nomad snapshot (variables, jobs, ACLs, keys and
  * nodes). restic cannot deduplicate snapshots, so a backup run stores a new one only if the revision has changed.
+ *
+ * Nomad's API cannot replace the hash, because only a management token sees that another token has changed. If Nomad's
+ * snapshot format changes, every run stores a new snapshot.
  */
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";

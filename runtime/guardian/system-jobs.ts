@@ -1,6 +1,8 @@
 /**
  * Forces an evaluation of a system job that is not running on a healthy node, because Nomad does not reschedule system
  * jobs (docs/decisions/0008-guardian-and-alerts.md).
+ *
+ * A timer on each node could do the same, but would need a Nomad token there.
  */
 import { isLiveAllocation, newestAllocationPerNode, describeAllocationFailure } from "./allocations";
 import type { Allocation, Job } from "../shared/nomad-types";

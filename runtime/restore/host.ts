@@ -2,6 +2,9 @@
  * The restore engine, in this folder, chooses a recovery point, verifies the fetched files, recovers Postgres and checks
  * the result. It decides in TypeScript and acts only through a RestoreHost. `gvfx data restore` provides one over SSH and
  * Docker, and the rehearsal job provides one in its own containers. See docs/decisions/0005-data-plane.md#a-separate-job-rehearses-restores.
+ *
+ * The engine is not in shell, because comparing manifests and choosing among streams need a JSON parser. Each caller
+ * fetches for itself, into one folder layout: a restore may copy a live folder, and the job has only a repository.
  */
 
 /** A shell program of constructs/jobs/restore-programs.ts. `find-commits` only reads. */

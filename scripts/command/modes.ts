@@ -1,6 +1,8 @@
 /**
  * Declares the modes of a command: which flags and arguments each reads, and whether it may change anything. Any other
  * flag is refused before the handler runs, and a dry run's handler and hooks run with clients that refuse to write.
+ *
+ * A list of what a mode reads refuses a new flag by default, which Commander's `conflicts` does not.
  */
 import { Option, type Command } from "commander";
 import { ProblemError } from "../../contracts/problem";

@@ -1,6 +1,9 @@
 /**
  * The steps of a release and of a rollback (docs/decisions/0009-releases-and-jobs.md). The history records a release before its
  * first change. To resume it, all steps run again.
+ *
+ * The watch starts only after the whole deploy, because a Terraform apply cannot be abandoned safely. Nomad's provider
+ * polls a deployment after 5 s and then every 10 s, which delays the worker and the command's end.
  */
 import { APP_IMAGE_ROLES } from "../../contracts/images";
 import { CommandInterrupted } from "../command/errors";

@@ -1,4 +1,8 @@
-/** Shell functions that tell which environment a node belongs to. Used by the foundation stack and `gvfx doctor`. */
+/**
+ * Shell functions that tell which environment a node belongs to. Used by the foundation stack and `gvfx doctor`.
+ *
+ * The CA identifies the cluster, because nodes of 1.3.0 have no random cluster ID, and the recovery kit holds the CA.
+ */
 import type { Environment } from "../../../environments/schema";
 import { loadShellScript } from "../../shell-script";
 import { nomadPaths, ROLLOUT_STATE_DIR } from "../paths";

@@ -1,4 +1,8 @@
-/** Pulls images onto the app nodes with a temporary Nomad job, so that no deployment waits for a registry. */
+/**
+ * Pulls images onto the app nodes with a temporary Nomad job, so that no deployment waits for a registry.
+ *
+ * A job uses the nodes' own registry credentials, and needs no SSH.
+ */
 import type { ApiJob } from "../../../constructs/nomad/api";
 import { ProblemError } from "../../../contracts/problem";
 import { Duration } from "../../../contracts/units";

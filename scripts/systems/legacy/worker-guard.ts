@@ -1,6 +1,10 @@
 /**
  * The worker guard: keeps a worker without the lease from starting in legacy's checkout while Nomad owns the worker. It
  * needs no network, and changes no file that Git tracks (docs/decisions/0004-singleton-worker.md#untracked-files-guard-legacys-worker).
+ *
+ * It has two parts, because Bun reads bunfig.toml only in its working directory, and the start script runs from any.
+ * BUN_OPTIONS in backend/.env would make a running process keep naming the preload after its removal. Installing the
+ * lease would need a token, Consul's network and PID namespaces, and retirement ends that access.
  */
 import { loadShellScript } from "../../../constructs/shell-script";
 import { BASE_SHELL_FUNCTIONS, LOGIN_ENVIRONMENT_SCRIPT, type ScriptRunner } from "./shell";

@@ -1,4 +1,9 @@
-/** Finds the app that the project's cdktf.json names, and says how to run it as cdktf's CLI would. */
+/**
+ * Finds the app that the project's cdktf.json names, and says how to run it as cdktf's CLI would.
+ *
+ * gvfx does not run `cdktf synth`, because the package does not install cdktf's CLI, which also starts slowly. The
+ * environment file has no hook for stacks, because it is data that a halt must be able to load.
+ */
 import { existsSync, readFileSync, realpathSync } from "node:fs";
 import { delimiter, join, resolve } from "node:path";
 import { z } from "zod";

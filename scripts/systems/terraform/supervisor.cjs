@@ -3,6 +3,7 @@
 // - Terraform dies of SIGPIPE when the reader of its output is gone. This process reads until Terraform exits.
 // - On a full disk Terraform truncates its state, fails to write errored.tfstate, and prints the state. This process
 //   keeps that out of the output, and stores it.
+// Sending the output to a file would avoid SIGPIPE, but would lose that state on a full disk, or leave it in a log.
 // It imports only Node's modules, because it runs from the source tree, without the bundle.
 const { spawn } = require("node:child_process");
 const fs = require("node:fs");

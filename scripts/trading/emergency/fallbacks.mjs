@@ -3,6 +3,9 @@
  * Runs `gvfx trading` from the first version that works: the working tree, the standalone copy that a deploy saved, or
  * the last Git commit. Imports only Node's own modules, because any other file may be broken
  * (docs/decisions/0007-trading-safety.md#a-halt-works-from-a-broken-checkout).
+ *
+ * The saved copy is one bundle, because a failed `npm ci` also removes the compiler. `trading resume` has no fallback,
+ * because it can wait until the checkout is fixed.
  */
 import { spawnSync } from "node:child_process";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync } from "node:fs";
