@@ -47,6 +47,7 @@ function renderResultsPage(results) {
     "# Test results",
     "",
     "Each [test set](../../CONTRIBUTING.md#what-ci-runs) ran whole, from a fresh clone, with no test skipped. The host had two cores and [these programs](limits.md#the-programs-that-ran).",
+    "Some sets shared it with another set, which lengthens them.",
     "",
     "| set | last passed on | minutes | note |",
     "|---|---|---|---|",

@@ -40,7 +40,7 @@ test("on a TTY, all running steps share one progress line that fits the width an
   expect(last).toMatch(/^\[############------------\] {2}50 % hashing, 0\.1 s \| a long name/);
   expect(last.length).toBeLessThan(80);
   two.failed("no room");
-  one.done();
+  one.done("");
   expect(text()).toMatch(/FAILED a long name .*: no room \(0\.1 s\)\n/);
   expect(text()).toMatch(/ok {5}hashing \(0\.1 s\)\n$/);
 });

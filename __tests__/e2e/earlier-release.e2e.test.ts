@@ -127,26 +127,30 @@ describeUnless(labMissing() ?? upgradeImageMissing(FORMER_DEFAULT_VERSIONS), `th
     rmSync(clone, { recursive: true, force: true });
   }, 300_000);
 
-  step("the earlier release deploys its lab, stores data, backs it up, sends a page and sets a silence", 35, async () => {
-    await run("git", ["clone", "--quiet", ".", clone]);
-    await inClone(`git checkout --quiet ${RELEASE}`);
-    await inClone("npm ci --no-audit --no-fund", true);
-    await gvfx("lab up");
-    appendFileSync(join(clone, RELEASED_ENVIRONMENT_FILE), `Object.assign(lab, ${JSON.stringify({ app: APP })});\n`);
-    writeFileSync(join(clone, ".gvfx/lab/report-key"), "stored-before");
-    await gvfx("deploy foundation --yes");
-    await gvfx(`secrets put ${SECRET} --file .gvfx/lab/report-key`);
-    await gvfx("deploy --yes");
-    await awaitRun();
-    await insertRow("e2e_upgrade", { written: "before" });
-    model = await storeModel();
-    await awaitHealthy();
-    await eventually(300, async () => void (backup = (await readJson("data backups")).points[0].id));
-    await openPage();
-    await gvfx(`alerts silence ${SILENCED_PAGE} --for 24h`);
-    ({ silences } = await readJson("alerts silence"));
-    expect(silences).toMatchObject([{ id: SILENCED_PAGE }]);
-  });
+  step(
+    "the earlier release deploys its lab, stores data, backs it up, sends a page and sets a silence",
+    35,
+    async () => {
+      await run("git", ["clone", "--quiet", ".", clone]);
+      await inClone(`git checkout --quiet ${RELEASE}`);
+      await inClone("npm ci --no-audit --no-fund", true);
+      await gvfx("lab up");
+      appendFileSync(join(clone, RELEASED_ENVIRONMENT_FILE), `Object.assign(lab, ${JSON.stringify({ app: APP })});\n`);
+      writeFileSync(join(clone, ".gvfx/lab/report-key"), "stored-before");
+      await gvfx("deploy foundation --yes");
+      await gvfx(`secrets put ${SECRET} --file .gvfx/lab/report-key`);
+      await gvfx("deploy --yes");
+      await awaitRun();
+      await insertRow("e2e_upgrade", { written: "before" });
+      model = await storeModel();
+      await awaitHealthy();
+      await eventually(300, async () => void (backup = (await readJson("data backups")).points[0].id));
+      await openPage();
+      await gvfx(`alerts silence ${SILENCED_PAGE} --for 24h`);
+      ({ silences } = await readJson("alerts silence"));
+      expect(silences).toMatchObject([{ id: SILENCED_PAGE }]);
+    },
+  );
 
   step("HEAD deploys every stack, and the data is still there", 30, async () => {
     // The file has moved, so its imports change.

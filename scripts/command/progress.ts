@@ -85,7 +85,7 @@ export function createTerminalProgress(
         running.delete(step);
         clear();
         stream.write(
-          `${mark} ${what}${note === undefined ? "" : `: ${toPlainLine(note)}`} (${formatDuration(clock() - step.began)})\n`,
+          `${mark} ${what}${note ? `: ${toPlainLine(note)}` : ""} (${formatDuration(clock() - step.began)})\n`,
         );
         draw();
       };

@@ -219,8 +219,7 @@ async function updateWorkerGuard(
       ? ["installed: legacy's start script starts no worker", "legacy can still start a second worker"]
       : ["removed: legacy can start its worker", "legacy's worker may be refused"];
   if (problems.length === 0) say?.(`the worker guard is ${done}`);
-  else
-    warn?.(`${risk}: ${problems.join("; ")}. Fix: see docs/guides/legacy.md, then repeat: ${commands.give(to)}`);
+  else warn?.(`${risk}: ${problems.join("; ")}. Fix: see docs/guides/legacy.md, then repeat: ${commands.give(to)}`);
 }
 
 async function changeOwner(

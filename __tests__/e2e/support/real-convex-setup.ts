@@ -9,8 +9,7 @@ export default function setUp(): void {
         "Fix: GVFX_LAB_CONVEX=official GVFX_APP_SOURCE=<checkout of the app> npm run test:real-convex",
     );
   const missing = findMissing();
-  if (missing !== undefined)
-    throw new Error(`No lab can run on this machine: ${missing}.\nFix: see lab/README.md`);
+  if (missing !== undefined) throw new Error(`No lab can run on this machine: ${missing}.\nFix: see lab/README.md`);
   // Keep the app's doubles by default: its own images take long to build, and are not what is tested here.
   process.env.GVFX_APP_IMAGES ??= "";
   if (!process.env.GVFX_E2E_LAB && !canHaveTailnet()) process.env.GVFX_E2E_LAB = "lab-without-tailnet";

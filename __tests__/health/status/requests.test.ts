@@ -3,6 +3,8 @@ import { createServer, type Server } from "node:https";
 import type { AddressInfo } from "node:net";
 import { gzipSync } from "node:zlib";
 import { listDeployedJobNames } from "../../../contracts/services";
+import { Duration } from "../../../contracts/units";
+import { STATUS_REQUEST_OPTIONS } from "../../../scripts/health/status/sources";
 import { collectPlatformStatus } from "../../../scripts/health/status/status";
 import { connect } from "../../../scripts/systems/connect";
 import { extendTransport, type Connection } from "../../../scripts/systems/connection";
@@ -40,6 +42,12 @@ function answer(path: string): unknown {
     "/v1/session/info/s": [{ Name: "worker", Node: "server-1", TTL: "10s", LockDelay: 0 }],
   }[path];
 }
+
+// The double shares its thread with the client, so on a busy machine its handshakes outlast the real timeouts.
+const realOptions = { ...STATUS_REQUEST_OPTIONS };
+const minute = Duration.minutes(1);
+beforeAll(() => void Object.assign(STATUS_REQUEST_OPTIONS, { connectTimeout: minute, responseTimeout: minute }));
+afterAll(() => void Object.assign(STATUS_REQUEST_OPTIONS, realOptions));
 
 beforeEach(async () => {
   [paths, uncompressed, jobs, owner, hold] = [[], [], [...listDeployedJobNames(env)], "legacy", () => undefined];

@@ -114,7 +114,7 @@ test("after a rollback, the whole cutover is planned again, and there is nothing
 test("the cutover planner reports all blockers at once, such as a missing data move and a retired legacy host", () => {
   const said = problems(planCutover(inputs([], "forward", { retired: true, evidence: { dataMove: "none" } })));
   expect(said).toMatch(/\(data-move\).*gvfx data move$/m);
-  expect(said).toMatch(/legacy\.retired = false/);
+  expect(said).toMatch(/remove legacy\.retired and deploy every stack/);
   expect(problems(planCutover(inputs([], "forward", { evidence: { dataMove: "fail" } })))).toMatch(
     /\(data-move\).*"fail"/,
   );

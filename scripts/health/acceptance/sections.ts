@@ -173,7 +173,7 @@ async function checkSectionRoute(
   if (status === 404 && SECTION_CLOSED_PATTERN.test(text))
     return failedOutcome(
       `/${section} should be open, but the gateway blocks it`,
-      "the gateway has not read the sections key in Consul: see the job gvfx-gateway",
+      "the sections are closed until the cutover opens them. If it has, see the job gvfx-gateway",
     );
   if (status !== 200 || !/text\/html/.test(headers["content-type"] ?? ""))
     return failedOutcome(

@@ -54,9 +54,11 @@ export function formatPlan({ request, folder, steps, notes }: RestorePlan, now: 
         ? `beside, to ${folder} on ${target}`
         : `to ${folder} on ${target}, and remove it again`;
   const replayed = point.replay ? `, replayed to ${point.replay.to.toISOString()}` : "";
+  // The stream keeps running, so its newest point can be later than the command's start.
+  const age = Math.max(0, now.getTime() - recoveryTargetTime(point).getTime());
   return [
     `Restore backup ${shortSnapshotId(point)} of ${point.time.toISOString()}${replayed} ` +
-      `(${formatDuration(now.getTime() - recoveryTargetTime(point).getTime())} old) from ` +
+      `(${formatDuration(age)} old) from ` +
       `${from.kind === "s3" ? "S3" : from.node}, ${what}`,
     `  ${steps.map(({ kind }) => kind).join(" > ")}`,
     ...notes.map((note) => `  Note: ${note}`),
