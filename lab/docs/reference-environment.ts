@@ -4,7 +4,7 @@ import { Duration, Size } from "../../contracts/units";
 import { environmentSchema } from "../../environments/schema";
 import { defaultsFor } from "../../environments/schema/defaults";
 import { valueAtFieldPath } from "../../environments/schema/paths";
-import { findFieldComments, joinSortedFieldNames, readSchemaComments, type SchemaComments } from "./schema-comments";
+import { findFieldComments, joinSortedFieldNames, type SchemaComments } from "./schema-comments";
 
 export interface EnvironmentFieldRow {
   /** Dotted path of the field, such as "nomad.certificateRenewal", "nodes[].ssh.port" or "app.jobs.NAME.memory". */
