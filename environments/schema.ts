@@ -74,7 +74,7 @@ export const environmentSchema = z.strictObject({
   images: imagesSchema,
   /** Tailnet port of `<key>`. */
   ports: portsSchema,
-  /** Further origins of the app. If omitted, none. */
+  /** Origins that the gateways accept. If omitted, none. */
   gateway: gatewaySchema.optional(),
   /** Number of `<key>` allocations. */
   replicas: replicasSchema,
@@ -97,11 +97,15 @@ export const environmentSchema = z.strictObject({
    * them again. If omitted, they are kept.
    */
   marketDataRetention: duration("30d").optional(),
-  /** Works around the app's market data bugs (docs/reference/app-faults.md). If omitted, true. */
+  /**
+   * Works around the app's market data bugs (docs/reference/app-faults.md).
+   * @default true
+   */
   marketDataCorrections: withExample(z.boolean(), false).optional(),
   /**
-   * Rewrites stored market data that differs from the exchange's, and fills its gaps (docs/guides/backfill.md). The
-   * comparison runs in either case. If omitted, true.
+   * Rewrites stored market data that differs from the exchange's, and fills its gaps (docs/guides/backfill.md). If
+   * false, a difference only warns.
+   * @default true
    */
   marketDataRepair: withExample(z.boolean(), false).optional(),
   /**
@@ -109,7 +113,10 @@ export const environmentSchema = z.strictObject({
    */
   positions: z
     .strictObject({
-      /** If false, the platform never reads the exchange account. If omitted, true. */
+      /**
+       * If false, the platform never reads the exchange account.
+       * @default true
+       */
       compare: withExample(z.boolean(), false).optional(),
       /** Symbols that you trade by hand. Their positions are neither shown nor compared. If omitted, none. */
       exclude: withExample(z.array(z.string().regex(/^[A-Z0-9]+-?USD[TC]$/, "must be a symbol such as ETH-USDT")), [
@@ -134,8 +141,8 @@ export const environmentSchema = z.strictObject({
   backend: terraformBackendSchema,
   alerts: alertsSchema,
   /**
-   * The safeguards that you go without, each with your reason. The data move and the cutover require all others. If
-   * omitted, none.
+   * The safeguards that you go without, each with your reason. The data move and the cutover require every safeguard
+   * that you do not decline. If omitted, none.
    */
   declined: declinedSchema.optional(),
   legacy: legacyHostSchema,

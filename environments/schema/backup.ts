@@ -13,8 +13,8 @@ const disabledSnapshotSchema = (reason: string) =>
 
 export const backupSchema = z.strictObject({
   /**
-   * Time between backup runs, which store the streamed WAL and objects and copy them to S3: 5m, 6m or 10m. The RPO for
-   * losing both app nodes is this interval plus one run.
+   * Time between backup runs: 5m, 6m or 10m. Each run copies new WAL and objects to S3, so losing both app nodes loses
+   * this interval plus one run's duration.
    */
   interval: duration("10m"),
   /** Backup age that triggers an alert. At least twice `interval` plus 10m, so that one failed run does not alert. */
@@ -29,13 +29,18 @@ export const backupSchema = z.strictObject({
   maxSlotWal: size("4GiB"),
   /** Age of the continuous backup's newest recovery point that triggers an alert. */
   maxLag: duration("2m"),
-  /** Recent base backups to keep among those without continuous WAL. Must be at least one day divided by `interval`. */
+  /**
+   * While WAL streaming is down, every run takes a base backup. This many of those are kept. Must cover a day at one
+   * per `interval`.
+   */
   keepLast: count(144),
   /** Daily base backups to keep. */
   keepDaily: count(14),
   /** Weekly base backups to keep. */
   keepWeekly: count(8),
-  /** How long the object store keeps deleted objects, in whole days, for slow backups and undeletion. */
+  /**
+   * How long the object store keeps deleted objects, in whole days, so that you or a slow backup can still read them.
+   */
   objectRetention: duration("30d"),
   /** Time between partial integrity checks of the repository. */
   checkEvery: duration("24h"),

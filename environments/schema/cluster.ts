@@ -45,8 +45,8 @@ export const sshSchema = z.strictObject({
   /** SSH address. If omitted, the tailnet address. */
   host: nonEmpty("127.0.0.1").optional(),
   /**
-   * The machine's public SSH host key. Terraform checks only one key type, preferring ECDSA, then RSA, then Ed25519.
-   * Omit it in a sandbox and for a witness that Vultr creates.
+   * The machine's public SSH host key of the first type that it has: ECDSA, RSA, Ed25519. Terraform checks only that
+   * type. Omit it in a sandbox and for a witness that Vultr creates.
    * @default required
    */
   hostKey: withExample(
@@ -131,8 +131,8 @@ export const nomadSchema = z.strictObject({
   /** Nomad's configuration directory. */
   configDir: nonEmpty("/etc/nomad.d"),
   /**
-   * Minimum heartbeat TTL. A node is marked down after one to two TTLs plus `heartbeatGrace`. The lease's timings
-   * constrain it.
+   * Minimum heartbeat TTL. A node is marked down after one to two TTLs plus `heartbeatGrace`. Validation refuses a
+   * value that makes the worker's failover too slow.
    */
   minHeartbeatTtl: duration("5s"),
   /** Extra wait before a silent node is marked down. */
@@ -152,8 +152,8 @@ export const nomadSchema = z.strictObject({
   /** Records the key generations in use. `gvfx rotate` writes it; commit it. */
   rotationFile: nonEmpty("environments/production.rotation.json"),
   /**
-   * Nomad's public CA certificate. `gvfx ca` writes it; commit it. Other stacks then need not read foundation's state,
-   * which contains secrets.
+   * Nomad's public CA certificate. `gvfx ca` writes it; commit it. With it, other stacks need not read foundation's
+   * state, which contains secrets.
    */
   caFile: nonEmpty("environments/production.ca.pem"),
   /**
@@ -169,7 +169,7 @@ export const nomadSchema = z.strictObject({
 export const consulSchema = z.strictObject({
   /** Consul's HTTP API, for Terraform and the CLI. */
   address: url("https://100.64.0.21:8501"),
-  /** Tailnet addresses of the existing Consul servers. A listed node keeps its Consul agent. */
+  /** Tailnet addresses of the existing Consul servers. If a node is one of them, it keeps its Consul agent. */
   servers: z.array(tailnetAddress("100.64.0.21")).min(1),
   /**
    * Nodes that already run a Consul client agent, which is left unchanged.

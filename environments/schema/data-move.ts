@@ -11,7 +11,7 @@ const checkoutPathSchema = (example: string) =>
 
 export const dataMoveSchema = z.strictObject({
   /**
-   * Source of the app's Convex functions and schema, which exports lack. If omitted, a data move requires
+   * Source of the app's Convex functions and schema, which a Convex export lacks. If omitted, a data move requires
    * `--app-source`.
    */
   app: z
@@ -52,8 +52,8 @@ export const dataMoveSchema = z.strictObject({
   /** Time from SIGTERM to SIGKILL for legacy processes. At least `lease.stopGrace` plus 7s. */
   stopGrace: duration("40s"),
   /**
-   * How long legacy's Convex must stay unchanged after its writers stop. To detect a process that still writes, it must
-   * exceed that process's write interval.
+   * How long legacy's Convex must stay unchanged after the move stops legacy. This wait detects a forgotten process
+   * that writes at least this often.
    */
   quietFor: duration("75s"),
   /** Time for the restarted worker to begin ingesting. */
@@ -64,11 +64,14 @@ export const dataMoveSchema = z.strictObject({
     ["trades", "model_artifacts"],
   ),
   /**
-   * Archives Convex's `bingx_*` tables instead of importing them, which shortens the halt. Requires market data in
-   * Postgres. If omitted, true if both legacy and the platform read market data from Postgres.
+   * Archives Convex's `bingx_*` tables instead of importing them, which shortens the trading halt. Requires market data
+   * in Postgres. If omitted, true if both legacy and the platform read market data from Postgres.
    */
   archiveMarketData: z.boolean().optional(),
-  /** Legacy's Postgres database. If omitted, the data move is refused while a `TIMESCALE_*` setting enables it. */
+  /**
+   * Legacy's Postgres database. If omitted, the data move is refused while a `TIMESCALE_*` setting enables that
+   * database.
+   */
   timescale: z
     .strictObject({
       /** Host in legacy's `TIMESCALE_URL`. Host, port and database must match that URL. */

@@ -80,7 +80,7 @@ export const legacyHostSchema = z.strictObject({
   commands: z.strictObject({
     /** Starts any stopped backend process. Used only without `startApi`. */
     start: command("scripts/daemonize-backend.sh start"),
-    /** Starts only the worker. The default uses the lease if the app's start script does. */
+    /** Starts only the worker. The default takes the worker's lease if the app's start script takes it. */
     startWorker: command("scripts/start-worker.sh"),
     /** Starts the frontend. */
     startFrontend: command("systemctl --user start gvfx-frontend"),
@@ -88,7 +88,7 @@ export const legacyHostSchema = z.strictObject({
     stopFrontend: command("systemctl --user stop gvfx-frontend"),
     /** Stops the worker. If omitted, its PID file's process gets SIGTERM. */
     stopWorker: command("systemctl --user stop gvfx-worker").optional(),
-    /** Starts only the API. Without it, `start` runs after `startWorker`. */
+    /** Starts only the API. If unset, `start` starts the API, after `startWorker` has run. */
     startApi: command("systemctl --user start gvfx-api").optional(),
     /** Stops the API. If omitted, its PID file's process gets SIGTERM. */
     stopApi: command("systemctl --user stop gvfx-api").optional(),

@@ -173,8 +173,8 @@ export const dataPlaneSchema = z.strictObject({
   /** The app node that holds Postgres and the object store. */
   node: machineName("server-1"),
   /**
-   * Accepts empty volumes, which usually indicate the wrong disk. Set it for one deploy only: a first boot without
-   * `gvfx deploy`, or a fresh start.
+   * Lets jobs start on empty volumes, which they otherwise refuse as a sign of lost data. Set it for one deploy only: a
+   * first deploy with plain cdktf, or a deliberate start without data.
    */
   initializeEmptyVolumes: z.boolean(),
   /**

@@ -42,8 +42,8 @@ const serviceSchema = z.strictObject({
     "/data",
   ).optional(),
   /**
-   * The app's secrets or new ones, passed as environment variables. `VARIABLE:NAME` passes a secret under another name.
-   * If omitted, none.
+   * The app's secrets or new ones, passed as environment variables. `VARIABLE:NAME` passes the secret `NAME` as
+   * `VARIABLE`. If omitted, none.
    */
   secrets: withExample(z.array(secretEntry), ["REDIS_PASSWORD"]).optional(),
   /** Plain environment variables. If omitted, none. */

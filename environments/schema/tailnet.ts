@@ -23,7 +23,10 @@ export const tailnetSchema = z.discriminatedUnion("enabled", [
   z.strictObject({
     /** Manages the platform's tags, access rules and DNS. */
     enabled: z.literal(true),
-    /** Tailnet name, as in the admin console. `"-"` is the tailnet of the credentials; use it with headscale too. */
+    /**
+     * Tailnet name, as in the admin console. `"-"` selects the tailnet that your credentials belong to, also on
+     * headscale.
+     */
     name: nonEmpty("example.com"),
     /** URL of your headscale server. If omitted, Tailscale's control plane. */
     controlServer: url("https://headscale.example.com").optional(),
@@ -43,8 +46,8 @@ export const tailnetSchema = z.discriminatedUnion("enabled", [
     /** Tag of existing exit nodes. Omit it unless `egress.exitNodes` lists an address. */
     exitNodeTag: tag("tag:exit-frankfurt").optional(),
     /**
-     * Tag of your OAuth client, which applies the platform's tags and creates keys. Omit it with an administrator's API
-     * key.
+     * Tag of your OAuth client, which applies the platform's tags and creates keys. Omit it if you use an
+     * administrator's API key.
      */
     oauthClientTag: tag("tag:automation").optional(),
     /**

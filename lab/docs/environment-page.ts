@@ -30,9 +30,9 @@ const INTRODUCTION = `# The environment file
 
 This reference lists every field of an [environment file](../guides/environments.md). The [glossary](glossary.md) explains terms such as witness, lease and legacy.
 
-Parentheses give a field's default, and its type where that is not evident. Every field is optional unless marked **required**. An optional object may be omitted even if it has required fields. A mark such as \`kind: hcp\` names the variant of the object that has the field.
+Parentheses give a field's default, and its type where that is not evident. Every field is optional unless marked **required**. An optional object may be omitted even if it has required fields. A field marked \`kind: hcp\`, for example, applies only with that setting.
 
-In a path, \`[]\` stands for each item of a list, and \`NAME\` for a name that you choose. In a default, \`<name>\` stands for the environment's name. For "production", \`gvfx-<name>\` is just \`gvfx\` (except in \`backend.workspacePrefix\`), and \`jwt-nomad-<name>\` is \`jwt-nomad\`.
+In a path, \`[]\` stands for each item of a list, and \`NAME\` for a name that you choose. In a default, \`<name>\` stands for the environment's name. If that name is "production", \`gvfx-<name>\` is just \`gvfx\` (except in \`backend.workspacePrefix\`), and \`jwt-nomad-<name>\` is \`jwt-nomad\`.
 
 Write a duration like \`"30s"\`, \`"1h30m"\` or \`"365d"\`, and a size like \`"512MiB"\`.`;
 
@@ -80,7 +80,9 @@ function renderFields(rows: readonly EnvironmentFieldRow[]): string {
 }
 
 /** Names the type only where neither the default, an example nor the description shows it. */
-function formatTraits({ variant, type, default: fallback, notes }: EnvironmentFieldRow): string {
+function formatTraits(row: EnvironmentFieldRow): string {
+  const { variant, type, notes } = row;
+  const fallback = isReason(row) && row.default !== "required" ? "none" : row.default;
   const hasDefault = fallback !== "none" && fallback !== "required";
   const hasExample = type !== "boolean" && notes.some(isExample);
   const isTypeShown = type === "string" || type === "object" || (/^\w+$/.test(type) && (hasDefault || hasExample));
@@ -88,17 +90,25 @@ function formatTraits({ variant, type, default: fallback, notes }: EnvironmentFi
   return traits.length > 0 ? ` (${traits.join("; ")})` : "";
 }
 
+/** Matches an example that teaches no format: an IPv4 address, a plain name, or a repetition of the field's type. */
+const OBVIOUS_EXAMPLE =
+  / Example: `("([\d.]{7,}|server-\d|production|deploy|example-org|(tv-)?goldviewfx)"|\{"secret":"\w+"\})`\./;
+
 const isExample = (note: string): boolean => note.startsWith("Example:");
+
+/** Returns whether a field is free text that explains a choice. Its default or example would teach nothing. */
+const isReason = ({ description }: EnvironmentFieldRow): boolean => description.startsWith("Why ");
 
 function describeField(row: EnvironmentFieldRow): string {
   const isInSectionExample = SECTION_EXAMPLES[sectionOf(row)]?.includes(` ${nameOf(row)}: `);
-  const needsExample = !isInSectionExample && row.type !== "boolean" && !row.type.startsWith('`"');
+  const needsExample = !isInSectionExample && !isReason(row) && row.type !== "boolean" && !row.type.startsWith('`"');
   const notes = row.notes.filter((note) => needsExample || !isExample(note));
   return (
     [row.description, ...notes]
       .join(" ")
       // These phrases serve the reader of a single comment. Here, the introduction and the glossary say as much.
-      .replace(/ If omitted, (none|false)\./, "")
+      .replace(/ If omitted, (none|false|`(cron|image)` applies)\./, "")
+      .replace(OBVIOUS_EXAMPLE, "")
       .replace(/third Nomad server \(witness\)|witness \(the third Nomad server\)/g, "witness")
       .replace(/\bdocs\/([\w/-]+\.md)(#[\w-]+)?/g, "[$1](../$1$2)")
   );

@@ -9,7 +9,7 @@ export const COMMANDS_PAGE_PATH = "docs/reference/commands.md";
 
 const CLAIMS = `## Claims
 
-A command that changes the worker, data, traffic or jobs holds a *claim* in Consul, which blocks conflicting commands on every machine. Claims need a \`CONSUL_HTTP_TOKEN\`, such as the cutover operator's, and \`gvfx status\` exits with 3 without one. It lists each claim with its state (\`claims.value\` with \`--json\`):
+A command that changes the worker, data, traffic or jobs holds a *claim* in Consul, which blocks conflicting commands on every machine. To take or read claims, export a \`CONSUL_HTTP_TOKEN\`, such as the cutover operator's. Without one, \`gvfx status\` exits with 3. With one, it lists each claim's state (\`claims.value\` with \`--json\`):
 
 - \`running\`: a process has renewed the claim within 13 s.
 - \`half-done\`: a data move, restore, cutover or rollback was interrupted. \`gvfx status\` prints how to resume or revert it.
@@ -19,7 +19,7 @@ A command that changes the worker, data, traffic or jobs holds a *claim* in Cons
 
 \`gvfx deploy\`, \`gvfx rotate\` and \`gvfx release\` hold a claim. **\`cdktf deploy\`, \`terraform apply\`, \`gvfx lab up\` and runs started in HCP Terraform neither take nor check one**, so run \`gvfx status\` before them.
 
-Every running claim except a backfill's blocks a deploy, even the cutover's watch. An interrupted (half-done) data move, cutover or rollback does not, because the deploy may be the fix. After an interrupted restore, you can deploy only the stacks foundation and cutover, and those in [its runbook](../runbooks/data-node-lost.md). An interrupted data move or restore also blocks a release and its rollback.
+Every \`running\` claim except a backfill's blocks a deploy, so you cannot deploy while \`gvfx cutover run\` is watching. A \`half-done\` data move, cutover or rollback allows deploys, which may be the fix. A \`half-done\` restore allows deploying only foundation, cutover, and the stacks that [its runbook](../runbooks/data-node-lost.md) tells you to deploy. A \`half-done\` data move or restore blocks releases and their rollbacks.
 
 \`gvfx cutover roll-back\` and \`gvfx lease give legacy\` never wait for a deploy.
 
@@ -27,15 +27,15 @@ Every running claim except a backfill's blocks a deploy, even the cutover's watc
 
 While your computer sleeps, another machine can revoke your command's claim. After waking, the command continues if it still has the claim. If the claim is gone, or Consul stays unreachable for a minute, the command exits with 1 without a rollback.
 
-A script on a node keeps running while your computer sleeps, and a local program may act for a few seconds after waking.
+Revoking a claim does not stop work already started. A script on a node keeps running, and a local subprocess may act for a few seconds after waking.
 
 ### When the claims cannot be read
 
-A data move, a cutover and \`gvfx lease give\` fail without Consul. Other commands that take a claim ask for confirmation: make sure that no other procedure is in progress, then confirm or add \`--yes\`. A restore's \`--confirm\` implies \`--yes\`. Neither overrides a claim that could be read.
+A data move, a cutover and \`gvfx lease give\` fail without Consul. Other commands that take a claim ask for confirmation: make sure that no other procedure is in progress, then confirm or add \`--yes\`. A restore's \`--confirm\` implies \`--yes\`. No flag overrides a conflicting claim that the command can read.
 
 ### Planned downtime
 
-A claim alone suppresses no alert. A step that stops the worker or the data plane declares a planned downtime, which suppresses the outage's alerts until the step ends, its process exits or a time limit passes. The limit is 60 s for \`gvfx lease give\`, 3 minutes per restarted job, and 2 minutes per job in \`gvfx drill data-plane\`. \`gvfx status\` shows the limits of other steps.`;
+A claim alone suppresses no alert. A step that stops the worker or the data plane declares a planned downtime, which suppresses the outage's alerts until the step ends, its process exits or a time limit passes. That limit is 60 s for \`gvfx lease give\`, 3 minutes per restarted job, and 2 minutes per job in \`gvfx drill data-plane\`. \`gvfx status\` shows the limits of other steps.`;
 
 export function renderCommandsPage(program: Command): string {
   const commands = listRunnableCommands(program);
@@ -47,9 +47,9 @@ Run each command through npm. \`--help\` lists a command's options, and \`GVFX_E
 npm run gvfx -- status --help
 \`\`\`
 
-Without the \`--\`, npm keeps the flags for itself. The CLI then prints the corrected line and refuses, except that a halt still halts. npm 12 refuses unknown flags itself, even a halt's \`--reason\`. If npm cannot write its log, a misspelled flag or \`--only\` goes unnoticed.
+Without the \`--\`, npm keeps the flags for itself. The CLI detects this in npm's log, prints the corrected command and refuses to run. Only \`trading halt\` runs anyway, unless npm 12 itself rejects the flag. If npm cannot write its log, a swallowed \`--only\` or misspelled flag goes unnoticed.
 
-A command asks for confirmation only in a terminal, and never with \`--json\`. Otherwise it refuses, and names the flag that confirms.
+A command asks for confirmation only in a terminal, and never with \`--json\`. Where it cannot ask, it refuses, and names the flag that confirms.
 
 ## Exit status
 
@@ -63,6 +63,8 @@ Unless a command's entry says otherwise:
 
 ## All commands
 
+A trading halt's two *layers* are the gateways' block on orders and the app's own [kill switch](../guides/trading.md#halt-and-resume-trading).
+
 ${commands
   .filter((command) => !isLabCommand(command))
   .map(formatCommandEntry)
@@ -73,11 +75,11 @@ The [tutorial](../guides/tutorial.md) introduces the lab, which has these comman
     .map((command) => `\`${fullSubcommandName(command)}\`${formatErrorMark(command)}`)
     .join(", ")}.
 
-\`release rollback\` is refused as a misspelling, so release a branch of that name as \`heads/rollback\`.
+To release a branch named "rollback", write \`heads/rollback\`: the bare word is refused as a misspelling of \`roll-back\`.
 
 ## Modes
 
-Some commands have several modes, which \`--help\` lists. A command refuses a flag that the selected mode would ignore. Only \`trading halt\` takes unknown flags as its reason instead.
+Some commands have several modes, which \`--help\` lists. A command refuses a flag that the selected mode would ignore. So that a typo cannot prevent a halt, \`trading halt\` records unknown flags as its reason.
 
 These dry runs write only caches and the files that you ask for: ${commands.flatMap(listDryRuns).join(", ")}.
 

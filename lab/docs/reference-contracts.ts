@@ -6,9 +6,8 @@ import { LONG_ROUTES } from "../../contracts/http";
 import { listJobConsulServices } from "../../contracts/services";
 import { vaultRole } from "../../contracts/identity";
 import { kvPaths } from "../../contracts/kv";
-import { SECRETS, getSecretVariablePath } from "../../contracts/secrets";
+import { SECRETS, getSecretVariablePath, type Secret } from "../../contracts/secrets";
 import {
-  CLUSTER_PORTS,
   GATEWAY_SERVICES,
   JOBS,
   APP_SECTION_ACCESS_STATES,
@@ -46,7 +45,7 @@ export function renderContractsPage(env: Environment): string {
     `The jobs are ${formatCodeList(Object.values(JOBS))}.`,
     "",
     `The host volumes are named after their jobs: ${formatCodeList(VOLUME_JOBS.map(hostVolume))}. ` +
-      `With Vault, a job that reads secrets has a role named like \`${vaultRole(namespace, JOBS.api)}\`.`,
+      `With Vault, a job that reads secrets logs in with a Vault role such as \`${vaultRole(namespace, JOBS.api)}\`.`,
     "",
     "A long-running job that serves requests registers in Consul under its own name, except for these:",
     "",
@@ -65,9 +64,7 @@ export function renderContractsPage(env: Environment): string {
     `- ${formatEndpoint("postgres", env.ports.postgres)}: Postgres`,
     `- ${formatEndpoint("objectstore", env.ports.objectstore)}: the object store`,
     "",
-    `Cluster ports: ${Object.entries(CLUSTER_PORTS)
-      .map(([name, port]) => `${name} ${port}`)
-      .join(", ")}.`,
+    "Nomad, Consul, Vault, DNS and SSH use their [standard ports](../../contracts/services.ts).",
     "",
     "### Write requests",
     "",
@@ -83,7 +80,7 @@ export function renderContractsPage(env: Environment): string {
     `- \`${kv.workerLease}\`: the lock that the running worker holds.`,
     `- \`${kv.traffic}\` (${formatCodeList(TRAFFIC_TARGETS)}): where the gateways route requests.`,
     `- \`${kv.sections}\` (${formatCodeList(APP_SECTION_ACCESS_STATES)}): whether the app's Gold and Crypto sections are served.`,
-    `- \`${kv.tradingHalt}\`: the last [trading halt](../guides/trading.md#halt-and-resume-trading), as JSON with \`state\`, \`since\` and \`reason\`. Any value but a resumed record halts trading.`,
+    `- \`${kv.tradingHalt}\`: the last [trading halt](../guides/trading.md#halt-and-resume-trading), as JSON with \`state\`, \`since\` and \`reason\`. Trading is halted unless the key is absent or records a resume.`,
     `- \`${kv.releases}\`: the app's release history, as JSON.`,
     `- \`${kv.evidence}/…\`: the verdicts that the cutover's gates read.`,
     "",
@@ -97,7 +94,9 @@ export function renderContractsPage(env: Environment): string {
     "## Secrets",
     "",
     "Each entry gives a path in the [secret store](../guides/secrets.md), the jobs that read it, and its fields. " +
-      "You supply a field unless it is marked generated or derived. Supplied fields are optional unless marked required.",
+      "The platform creates the [fields](../../contracts/secrets.ts) marked generated or derived. " +
+      "You supply the others, which are optional unless marked required. " +
+      "Changing `INSTANCE_SECRET` invalidates Convex's admin keys.",
     "",
     ...[...groupBy(SECRETS, ({ path, readers }) => `\`${path}\` (${readers.join(", ") || "no job"})`)].map(
       ([heading, secrets]) => `- ${heading}: ${secrets.map(formatSecret).join(", ")}`,
@@ -114,9 +113,11 @@ export function renderContractsPage(env: Environment): string {
   ].join("\n");
 }
 
-function formatSecret({ field, origin, required, purpose }: (typeof SECRETS)[number]): string {
+function formatSecret({ field, origin, required, purpose }: Secret, index: number, all: readonly Secret[]): string {
   const mark = origin === "operator" ? required && "required" : origin;
-  const notes = [mark, !purpose.endsWith(field) && purpose].filter(Boolean);
+  // Only a field that the operator supplies needs its purpose on the page. Neighbours share a repeated one.
+  const needsPurpose = origin === "operator" && !purpose.endsWith(field) && all[index + 1]?.purpose !== purpose;
+  const notes = [mark, needsPurpose && purpose].filter(Boolean);
   return `\`${field}\`${notes.length > 0 ? ` (${notes.join("; ")})` : ""}`;
 }
 
