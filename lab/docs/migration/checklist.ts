@@ -13,7 +13,7 @@ You need:
 - three Linux machines on a tailnet, with Consul, and with [enough memory and disk space](guides/deploy.md#prerequisites);
 - the keys of those machines and of the legacy host in your SSH agent;
 - Terraform, Docker, and \`docker login\` to a registry;
-- Consul's management token in \`CONSUL_HTTP_TOKEN\`, and \`TAILSCALE_API_KEY\`;
+- Consul's management token in \`CONSUL_HTTP_TOKEN\`, and a Tailscale key in \`TAILSCALE_API_KEY\`;
 - the app's checkout in \`../tv-goldviewfx\`;
 - [an S3 bucket](guides/backup.md#protect-the-off-site-backup) and its key;
 - [the nodes' addresses](guides/network.md#egress-to-the-exchange) on your BingX key's IP allowlist, if it has one;

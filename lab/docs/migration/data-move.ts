@@ -16,7 +16,7 @@ ${commands.move} status
 ${commands.move} --dry-run
 \`\`\`
 
-The first command shows an unfinished move, and what that move has stopped. The dry run lists the move's steps and any problems, and estimates how long trading will be halted.
+The first command shows any unfinished move, and which processes it has stopped. The dry run lists the move's steps and any problems, and estimates how long trading will be halted.
 Before a first move, meet the [prerequisites](../guides/data-move.md#before), and read [what is at risk](../guides/data-move.md#what-is-at-risk).
 
 ## Action
@@ -34,9 +34,8 @@ To revert the move instead, run \`${commands.undo}\`. An undo loses nothing unti
 \`${commands.move} status\` reports \`finished\`. In the lab, its output ends with:
 
 \`\`\`text
-legacy worker and API stopped for 54.8 s
 trading halted for 56.2 s
-The WAL chain is intact.
+...
 The base backup of 2027-01-10T05:56:22Z contains the imported data.
 \`\`\`
 

@@ -12,7 +12,7 @@ import { renderDataMoveRunbook } from "./data-move";
 import { GVFX_BASE_COMMAND } from "../../../scripts/command/invocation";
 import { GENERATED_PAGE_FOOTER, type GeneratedDocsPage } from "../page";
 
-/** The output of `gvfx cutover plan` in the lab, without the lines that name its paths and pairs. */
+/** The output of `gvfx cutover plan` in the lab, shortened to its main steps. */
 const PLAN_OUTPUT_FILE = "lab/docs/migration/cutover-plan.txt";
 
 /**
@@ -48,7 +48,7 @@ function renderCutoverRunbook(env: Environment): string {
 
 ## Symptom
 
-The [data move](data-move.md) has finished and legacy still runs the worker or serves the traffic, or a cutover has stopped.
+The [data move](data-move.md) has finished, but legacy still runs the worker or serves the traffic. This runbook also resumes a stopped cutover.
 
 ## Check
 
@@ -57,7 +57,7 @@ ${status}
 ${plan}
 \`\`\`
 
-The plan lists the remaining steps, and changes nothing. In the lab, whose watch takes one minute, it prints:
+The plan changes nothing, and lists the remaining steps. In the lab, they include:
 
 \`\`\`text
 ${readFileSync(PLAN_OUTPUT_FILE, "utf8").trimEnd()}
@@ -72,9 +72,6 @@ ${run}
 The command continues only while each step passes. In the lab, a resumed cutover ended with:
 
 \`\`\`text
-2/3 no rollback trigger fails for 1m
-...
-pass: ingestion and every trigger passed for 1m; Nomad's worker runs and its data is fresh; 5 rows equal the exchange's
 3/3 legacy's API and frontend are stopped
 pass: all 80 requests were served by nomad.
 ...
@@ -83,13 +80,13 @@ The cutover of "lab" is done.
 
 If a step fails, apply the fix that it prints and run the command again, or [roll back](roll-back.md). Some steps offer \`--accept STEP="reason"\`, which overrides an inconclusive result but never a failure.
 
-You can interrupt or kill the command, because it records its progress in Nomad, in the *ledger*. Your machine can resume at once, and another machine after about a minute. A lock keeps a second operator out, and the command stops if it cannot renew that lock for 30 s.
+You can interrupt or kill the command, because it records its progress in Nomad (the *ledger*). To resume, run it again: at once on your machine, or after about a minute on another. The command holds a lock against a second run, and stops if it cannot renew the lock for 30 s.
 
 ### Check a step by hand
 
 ${renderStepTable(buildAllCutoverSteps(settings).order.forward, settings)}
 
-A finished cutover runs again from its first step if the worker or the traffic has since returned to legacy.
+If the worker or the traffic has returned to legacy since a finished cutover, the command starts again from the first step.
 
 The steps \`stop-legacy-worker\` and \`give-worker\` each suppress the alert about a missing worker for at most ${settings.handoverDowntime}.
 
@@ -104,14 +101,14 @@ The watch is the period in which Nomad serves the app while legacy stays on stan
 
 Time counts only while Nomad's worker holds the lease, market data is fresh, and every rollback trigger passes. These events interrupt the watch:
 
-- A missing worker or stale data pauses the watch. If such pauses exceed ${WORKER_DOWNTIME_BUDGET_TEXT}, or a trigger fails, the command stops. The watch starts over once the platform has recovered.
-- A trigger with too few samples, which is normal just after the traffic switch, pauses the watch. By default, the command stops if that pause lasts ${settings.triggerVerdictTimeout}.
-- If the guardian is down, the watch pauses after ${WORKER_DOWNTIME_BUDGET}, and by default starts over after ${settings.guardianSilentAfter}. An outage of the app meanwhile goes undetected.
-- If stored market data still [differs from the exchange's](../guides/backfill.md#comparison-and-repair) after a repair, the command fails. At the end of the watch, it waits up to ${MARKET_DATA_COMPARISON_TIMEOUT} for a current comparison.
+- A missing worker or stale data pauses the watch. If such pauses total over ${WORKER_DOWNTIME_BUDGET_TEXT}, or a trigger fails, the cutover stops. Run it again: the watch restarts from the platform's recovery.
+- A trigger with too few samples, which is normal just after the traffic switch, pauses the watch. By default, the cutover stops if that pause lasts ${settings.triggerVerdictTimeout}.
+- While the guardian is down, outages of the app go undetected. The watch pauses after ${WORKER_DOWNTIME_BUDGET} without the guardian, and by default starts over after ${settings.guardianSilentAfter}.
+- If stored market data still [differs from the exchange's](../guides/backfill.md#comparison-and-repair) after a repair, the cutover fails. The watch's end waits up to ${MARKET_DATA_COMPARISON_TIMEOUT} for a current comparison with the exchange.
 
 ## Rollback triggers
 
-The guardian evaluates four signs of a bad cutover continuously. If one of these triggers fails, the cutover stops before its next step, and you should [roll back](roll-back.md). Change their limits in [\`cutover.rollback\`](../reference/environment.md#cutover).
+The guardian evaluates four signs of a bad cutover continuously. Such a trigger fails above its threshold. The cutover then stops before its next step, and you should [roll back](roll-back.md). Change the thresholds in [\`cutover.rollback\`](../reference/environment.md#cutover).
 
 | trigger | measures | default threshold |
 |---|---|---|
@@ -139,15 +136,15 @@ ${rollBack}
 ${status}
 \`\`\`
 
-The rollback stops Nomad's worker, starts legacy's processes, and switches the traffic back. It loses no data, because legacy keeps using the platform's databases. The app's raised freshness thresholds also stay. After an interruption, run the rollback again. In the lab, it ends with:
+The rollback stops Nomad's worker, starts legacy's processes, and switches the traffic back. It loses no data, because legacy keeps using the platform's databases. The [freshness thresholds](../guides/app.md#freshness-thresholds) that the cutover raised stay raised. After an interruption, run the rollback again. In the lab, it ends with:
 
 \`\`\`text
 5/5 legacy serves traffic, and exactly one worker runs
-pass: all 80 requests were served by legacy; exactly one: legacy, process 9120 (legacy, 2 connections to the exchange)
+...
 "lab" is back at legacy, with exactly one worker.
 \`\`\`
 
-Add \`--data\` to undo the data move as well. **Everything written since the move then survives only in a file**, so trading stays halted. [Reconcile with the exchange](reconcile.md), and then run \`${resumeTrading}\`.
+Add \`--data\` to undo the data move as well. **That [discards everything written since the move](../guides/data-move.md#discard-the-new-writes)**, including trades, so trading stays halted. [Reconcile with the exchange](reconcile.md), and then run \`${resumeTrading}\`.
 
 ### Check a step by hand
 
