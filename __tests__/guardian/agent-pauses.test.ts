@@ -44,8 +44,9 @@ test("if the app pauses the trading agent, one alert gives the cause and outlast
   await advance(32);
   expect(alerts).toEqual([
     "critical The trading agent's paper run r1 on XAUTUSDT was paused by the app at 2027-01-01 00:01:00 UTC: stale feeds (bingx_open_interest). " +
-      "It makes no decisions until you resume it. Fix: at http://app/rl-data-sources, raise the default thresholds to " +
-      "29400 s for funding, and 300 s for open interest, index price and trades; then, " +
+      "It makes no decisions until you resume it. Fix: raise the default thresholds to " +
+      "29400 s for funding, and 300 s for open interest, index price and trades " +
+      "(see docs/guides/app.md#freshness-thresholds); then, " +
       "when it is safe to trade, press Resume at http://app/rl-agent",
   ]);
   recorder.restart();

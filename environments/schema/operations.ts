@@ -119,7 +119,7 @@ const rollbackTriggerSchema = (threshold: number) =>
   z.strictObject({
     /** The trigger's sliding window. */
     window: duration("5m"),
-    /** Count or ratio that fires the trigger. */
+    /** Count or ratio above which the trigger fails. */
     threshold: withExample(z.number().nonnegative(), threshold),
     /** Samples needed in the window for the trigger to pass or fail. */
     minimumSamples: count(5),

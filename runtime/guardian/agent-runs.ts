@@ -168,7 +168,7 @@ export function describeTradingAgentRun(run: TradingAgentRun): string {
 export function formatResumeInstructions({ pause }: TradingAgentRun, frontend: string): string {
   const obstacle = pause?.behind ? ` (the app resumes only its newest run, so first stop that on ${pause.behind})` : "";
   const thresholds = pause?.hasStaleFeeds
-    ? `at ${frontend}/rl-data-sources, raise the default thresholds to ${THRESHOLDS_THAT_HOLD}; then, `
+    ? `raise the default thresholds to ${THRESHOLDS_THAT_HOLD} (see docs/guides/app.md#freshness-thresholds); then, `
     : "";
   return `${thresholds}when it is safe to trade${obstacle}, press Resume at ${frontend}/rl-agent`;
 }

@@ -15,7 +15,7 @@ export const buildThresholdsStep = ({ commands }: CutoverSettings): CutoverStepD
   normal:
     "Each pair's [four thresholds](../guides/app.md#freshness-thresholds) are raised, unless you have stored your own",
   checkCommands: [commands.status],
-  otherwise: "set them in the frontend, at `/rl-data-sources`",
+  otherwise: "set them through the app's API",
   acceptable: true,
   async preview(clients) {
     const { thresholds } = clients();
@@ -34,7 +34,7 @@ export const buildThresholdsStep = ({ commands }: CutoverSettings): CutoverStepD
     return ignored.length > 0
       ? failedOutcome(
           `the app does not report the new values: ${describeThresholds(ignored).join("; ")}`,
-          "check them on the frontend's page /rl-data-sources",
+          "set them through the app's API: see docs/guides/app.md#freshness-thresholds",
         )
       : passedOutcome(`${unset.length} set, ${before.length - unset.length} kept`);
   },
