@@ -59,7 +59,9 @@ function formatFirstFailures(files) {
     return status === "failed" && failed.length === 0 ? [{ fullName: name, failureMessages: [message] }] : failed;
   });
   return failures.slice(0, SHOWN_FAILURES).flatMap(({ fullName, failureMessages = [] }) => {
-    const lines = stripVTControlCharacters(failureMessages.join("\n")).split("\n").filter(Boolean);
+    const lines = stripVTControlCharacters(failureMessages.join("\n"))
+      .split("\n")
+      .filter((line) => line && !/^\s+at .*(node_modules|node:internal|<anonymous>\))/.test(line));
     const half = SHOWN_LINES / 2;
     const shown = lines.length > SHOWN_LINES ? [...lines.slice(0, half), "...", ...lines.slice(-half)] : lines;
     return [`  failed: ${fullName}`, ...shown.map((line) => `    ${line.slice(0, SHOWN_COLUMNS)}`)];

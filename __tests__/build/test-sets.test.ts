@@ -82,7 +82,11 @@ describe("the CI test runner, with fake git, npm and docker commands", () => {
   });
 
   test("the summary at the end repeats the first failures with their messages, also of a file that did not load", () => {
-    const failed = (fullName: string) => ({ status: "failed", fullName, failureMessages: [`why ${fullName}`] });
+    const failed = (fullName: string) => ({
+      status: "failed",
+      fullName,
+      failureMessages: [`why ${fullName}`, "    at run (/node_modules/jest/run.js:1:1)"],
+    });
     const testResults = [
       { name: "broken.test.ts", status: "failed", message: "Cannot find module", assertionResults: [] },
       { name: "steps.test.ts", status: "failed", assertionResults: [failed("halt"), failed("not reached")] },

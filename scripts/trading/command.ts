@@ -149,7 +149,7 @@ export function createTradingCommand(environment: () => Environment, io: Trading
     "status",
     "reads",
     "show whether trading is halted, since when and why, the agent's runs, and the app's and the exchange's positions",
-    "0 both layers agree, halted or not, 4 only a part stops orders, 3 a part could not be checked",
+    "0 both layers agree, halted or not, 4 the gateways and kill switches disagree, 3 one of them could not be checked",
   ).action(
     run(async (context) => {
       const clients = access(context.connection);
