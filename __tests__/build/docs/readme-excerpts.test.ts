@@ -55,11 +55,6 @@ test("the README's example diff is what gvfx review diff prints after the README
   expect(written.join("\n").split("\n\n")).toContain(findBlock("app: ").trimEnd());
 });
 
-test("the README's output of npm start is what gvfx preview prints", () => {
-  const transcript = readFileSync("__tests__/command/transcripts/preview.txt", "utf8");
-  expect(transcript).toContain(`$ gvfx preview\n${findBlock("guardrails passed").replace("...\n", "")}`);
-});
-
 test("the README's example service becomes a job", () => {
   const { outdir } = synthesize("service", readFields("services:"));
   const { resource } = JSON.parse(readFileSync(join(outdir, "stacks/app/cdk.tf.json"), "utf8"));

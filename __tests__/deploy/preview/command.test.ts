@@ -13,6 +13,8 @@ import { colocated } from "../../environments/support/colocated";
 import { LONG_NAMES } from "./support/platform";
 import { expectRefused } from "../../environments/support/refused";
 import { environment } from "../../jobs/support/example-environment";
+import { production as shippedProduction } from "../../../environments/load";
+import { isUneditedExample } from "../../environments/support/unedited-example";
 
 const home = process.cwd();
 let folder: string;
@@ -37,6 +39,12 @@ const preview = async (of: () => Environment, args: readonly string[] = []): Pro
   await parsed(previewCommand(of, io), args, (text) => void (errorOutput += text));
   return errorOutput;
 };
+
+(isUneditedExample() ? test : test.skip)("the README shows the start of what npm start prints", async () => {
+  const readme = readFileSync(join(__dirname, "../../../README.md"), "utf8");
+  await preview(() => parseEnvironment("production", shippedProduction));
+  expect(readme).toContain(["```text", ...written.split("\n").slice(0, 4), "..."].join("\n"));
+});
 
 test("gvfx preview synthesizes the stacks, writes the HTML page, and prints a summary that ends with the next command", async () => {
   const unpinned = { ...environment, images: { ...environment.images, lockFile: "images.lock.json" } };
